@@ -200,7 +200,7 @@ class Site:
         run("mkfs.ext4", "-qF", "-d", self.work / "disk/early/repo", self.work / "early.img", "32M")
         devices = disk(self.work / "early.img") + disk(self.work / "disk/kit.iso") + ",bootindex=0"
         console = self.guest("new").start("stick", devices, self.answers())
-        if "no job of it saves /" not in console:
+        if "none of its jobs backs up /" not in console:
             raise Wrong(f"stick:\n{console[-3000:]}")
 
     def answers(self) -> list[tuple[str, str]]:

@@ -1,5 +1,5 @@
 //! The command line, as a library for the binary and its tests.
-//! The modules of this crate are no interface: any release may change them.
+//! The modules of this crate are not a stable API: any release may change them.
 
 pub mod cli;
 

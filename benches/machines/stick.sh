@@ -4,7 +4,7 @@ mkdir "$HOME"
 cd "$HOME" || exit
 echo 'a long passphrase for the kit' > kit.pass
 lifeboat setup /home --repo "$HOME/repo" --notify nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
-lifeboat kit create --bootable --output open.tar --key-inside 2>&1 | grep 'cannot have its key inside'
+lifeboat kit create --bootable --output open.tar --key-inside 2>&1 | grep 'cannot contain its own key'
 # A hook of initramfs-tools that copies a key file, as those of cryptsetup and dropbear do.
 echo 'a key of a disk' > /etc/disk.key
 # shellcheck disable=SC2016

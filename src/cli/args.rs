@@ -15,13 +15,13 @@ use engine::sys::home::HomeDir;
 use crate::cli::preprocess::{lint_options, with_home_expansion};
 use crate::cli::{commands, other_tools};
 
-const ABOUT: &str = "Encrypted, deduplicated backups, and restores that can be relied on";
+const ABOUT: &str = "Encrypted, deduplicated backups, and reliable restores";
 
 const LONG_ABOUT: &str = "\
-Lifeboat keeps encrypted, deduplicated snapshots of files and of programs' output in a repository, and \
-restores them. Every object of a repository is a standard age file that holds standard zstd frames and JSON, \
-so that stock tools can read it without Lifeboat. A backup host needs no more than a writer's key: it adds \
-snapshots, but cannot read old ones, and the store can forbid it to delete any.";
+Lifeboat stores encrypted, deduplicated snapshots of files and of program output in a repository, and \
+restores them. Every object in a repository is a standard age file that contains standard zstd frames and JSON, \
+so standard tools can read it without Lifeboat. A backup host needs only a writer's key: it can add \
+snapshots but cannot read old ones, and the store can prevent it from deleting any.";
 
 #[derive(Debug, Parser)]
 #[command(
@@ -34,9 +34,9 @@ snapshots, but cannot read old ones, and the store can forbid it to delete any."
         "lifeboat status": "See whether everything is backed up.",
         "lifeboat restore latest:/etc --target /tmp/etc": "Restore one directory from the newest snapshot.",
         "lifeboat rescue --target /mnt/new":
-            "Bring lost machines back; `lifeboat man disaster` is the guide.",
+            "Recover lost machines; see `lifeboat man disaster`.",
         "lifeboat init --repo /backup/repo":
-            "Without `setup`: make a repository, and ask for its passphrase.",
+            "Without `setup`: create a repository, and prompt for its passphrase.",
         "lifeboat backup /etc /home --repo /backup/repo":
             "Back up two directories into it; the next run reads only what has changed.",
         "lifeboat demo": "Try everything in a temporary directory.",
@@ -161,7 +161,7 @@ commands! {
         Setup(Box<commands::setup::Args>),
         Init(commands::init::Args),
         Backup(Box<commands::backup::Args>),
-        /// Archive PostgreSQL's write-ahead log, for recoveries to a point in time
+        /// Archive PostgreSQL's write-ahead log, for point-in-time recovery
         Wal(commands::wal::WalCommand): subcommand,
         /// Run backups, checks and drills automatically
         Schedule(commands::schedule::ScheduleCommand): subcommand,
@@ -171,10 +171,10 @@ commands! {
         Key(commands::key::KeyCommand): subcommand,
         /// Add hosts to a repository, list them, and retire or pause them
         Host(commands::host::HostCommand): subcommand,
-        /// Make a recovery kit for starting on an empty machine, and test it
+        /// Create and test a kit for recovering on an empty machine
         Kit(commands::kit::KitCommand): subcommand,
     }
-    "Look into snapshots" {
+    "Inspect snapshots" {
         Snapshots(commands::snapshots::Args),
         Ls(commands::ls::Args),
         Cat(commands::cat::Args),
@@ -220,14 +220,14 @@ commands! {
         Repair(commands::repair::Args),
         Recover(commands::recover::Args),
         Copy(Box<commands::copy::Args>),
-        /// Take over the history of restic, or a tar archive, as snapshots
+        /// Import snapshots from restic or from a tar archive
         Import(commands::import::ImportCommand): subcommand,
         Rewrite(commands::rewrite::Args),
-        /// Let several disks take turns at one mount point
+        /// Rotate several backup disks at one mount point
         Disk(commands::disk::DiskCommand): subcommand,
         /// Manage the replicas of a repository on several stores
         Replica(commands::replica::ReplicaCommand): subcommand,
-        /// Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not
+        /// Renew and audit the S3 Object Locks that protect snapshots
         Lock(commands::lock::LockCommand): subcommand,
         /// Test a repository's store, and print a bucket's policies and lifecycle rules
         Store(commands::store::StoreCommand): subcommand,

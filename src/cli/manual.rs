@@ -141,7 +141,7 @@ fn exit_status(roff: &mut Roff) {
 fn environment(roff: &mut Roff) {
     roff.control("SH", ["ENVIRONMENT"]);
     roff.text([roman(
-        "An option beats its variable, which beats the configuration. An empty variable counts as not set.",
+        "Options override environment variables, which override the configuration. An empty variable counts as not set.",
     )]);
     for (name, help) in VARIABLES {
         roff.control("TP", []).text([bold(*name)]).text([roman(*help)]);
@@ -151,7 +151,7 @@ fn environment(roff: &mut Roff) {
 fn files(roff: &mut Roff) {
     let rows = [
         ("~/.config/lifeboat/lifeboat.toml", "The configuration of one user."),
-        (SYSTEM_FILE, "The configuration of the system, read where the user has none."),
+        (SYSTEM_FILE, "The system configuration, used if the user has none."),
         ("~/.cache/lifeboat/", "The local index and catalogue. It is rebuilt if it is lost."),
         ("~/.local/state/lifeboat/", "Pinned fingerprints, and journals of restores."),
     ];

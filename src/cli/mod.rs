@@ -242,7 +242,7 @@ fn report_stores(context: &Context) {
         return;
     }
     context.output.note(&format!(
-        "store: {} operations, {} tried again ({} throttled, {} timed out), {} given up; {} lost \
+        "store: {} operations, {} retried ({} throttled, {} timed out), {} failed; {} lost \
          acknowledgements recognised; at most {} at once, halved {} times",
         counts.operations,
         counts.retries,

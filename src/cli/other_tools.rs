@@ -10,7 +10,7 @@ use clap::error::{ContextKind, ContextValue};
 const COMMANDS: &[(&[&str], &str)] = &[
     (
         &["umount", "unmount"],
-        "end `lifeboat mount` with Ctrl-C or SIGTERM, or run `umount DIR` or `fusermount3 -u DIR`",
+        "stop `lifeboat mount` with Ctrl-C or SIGTERM, or run `umount DIR` or `fusermount3 -u DIR`",
     ),
     (
         &["unlock", "break-lock"],
@@ -22,10 +22,10 @@ const COMMANDS: &[(&[&str], &str)] = &[
         &["list"],
         "`lifeboat snapshots` lists snapshots, `lifeboat ls` their files, `lifeboat key list` the keys",
     ),
-    (&["rebuild-index", "repair index", "repair packs"], "`lifeboat repair` mends the index and the packs"),
+    (&["rebuild-index", "repair index", "repair packs"], "`lifeboat repair` repairs the index and the packs"),
     (
         &["repair snapshots"],
-        "`lifeboat repair --snapshots` replaces damaged snapshots with what is left of them",
+        "`lifeboat repair --snapshots` replaces damaged snapshots with their intact remainder",
     ),
     (
         &["generate"],
@@ -42,7 +42,7 @@ const COMMANDS: &[(&[&str], &str)] = &[
     ),
     (
         &["self-update"],
-        "install the new version as you installed this one; `lifeboat version` shows which this is",
+        "install the new version as you installed this one; `lifeboat version` shows the current version",
     ),
     (&["create"], "`lifeboat backup` takes a snapshot, and `lifeboat init` creates a repository"),
     (&["extract"], "`lifeboat restore` restores files"),

@@ -36,7 +36,7 @@ pub enum PackSubset {
 
 /// `n/m` or `P%`.
 pub(crate) fn parse_subset(text: &str) -> Result<PackSubset, String> {
-    const EXPECTED: &str = "a subset is a part such as 3/10, or a percentage such as 2.5%";
+    const EXPECTED: &str = "expected a part such as 3/10, or a percentage such as 2.5%";
     if text.ends_with('%') {
         return parse_percent(text).map(PackSubset::Percent);
     }
@@ -60,7 +60,7 @@ pub(crate) fn parse_snapshot_path(text: OsString) -> Result<SnapshotPath, String
         let first = String::from_utf8_lossy(&bytes[..ends[0]]);
         let why = first.parse::<SnapshotName>().err().unwrap_or_default();
         return Err(if first.starts_with('/') {
-            format!("{why}; a path follows it, such as latest:{first}")
+            format!("{why}; put the snapshot before the path, such as latest:{first}")
         } else {
             why
         });
@@ -91,7 +91,7 @@ pub(crate) fn parse_secret(text: &str) -> Result<(String, PathBuf), String> {
         Some((name, file)) if !name.is_empty() && !file.is_empty() => {
             Ok((name.to_owned(), PathBuf::from(file)))
         }
-        _ => Err("a secret is NAME=FILE".into()),
+        _ => Err("expected NAME=FILE".into()),
     }
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn parse_owner_map(text: &str) -> Result<(String, String), String> {
         Some((from, to)) if !from.is_empty() && !to.is_empty() && !to.contains(':') => {
             Ok((from.to_owned(), to.to_owned()))
         }
-        _ => Err("a mapping is FROM:TO, each a name or a number, such as 1000:alice".into()),
+        _ => Err("expected FROM:TO, each a name or a number, such as 1000:alice".into()),
     }
 }
 

@@ -24,14 +24,14 @@ const SPEEDS: &Choices<WarmUpSpeed> = &[
     (
         "expedited",
         WarmUpSpeed::Expedited,
-        "Minutes; the most expensive, and not available for the deepest storage",
+        "Minutes; the most expensive, and not available for deep archive classes",
     ),
     ("standard", WarmUpSpeed::Standard, "Some hours"),
     ("bulk", WarmUpSpeed::Bulk, "Half a day to two days; the cheapest"),
 ];
 
-/// Options for packs in cold storage. Without --warm-up, a restore that needs any ends before it writes
-/// anything, with exit status 13.
+/// Options for packs in cold storage. Without --warm-up, a restore that needs any exits before it writes
+/// anything, with status 13.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Cold storage")]
 pub struct ColdStorageArgs {
@@ -48,7 +48,7 @@ pub struct ColdStorageArgs {
           value_parser = clap::value_parser!(u32).range(1..=3650))]
     pub warm_up_days: u32,
 
-    /// Request cold packs and end with exit status 13; run the same command later to restore
+    /// Request cold packs and exit with status 13; run the same command later to restore
     #[arg(long, requires = "warm_up")]
     pub no_wait: bool,
 
@@ -56,12 +56,12 @@ pub struct ColdStorageArgs {
     #[arg(long, value_name = "DURATION", requires = "warm_up", value_parser = parse_duration)]
     pub warm_up_poll: Option<Duration>,
 
-    /// Run this command with `sh -c` instead of asking the store; it reads the objects' keys
+    /// Run this command with `sh -c` instead of sending requests to the store; the command reads the object keys
     ///
     /// For stores that are warmed up in another way. The command reads one key per line, and has the
     /// variables LIFEBOAT_WARM_UP_SPEED, LIFEBOAT_WARM_UP_DAYS and LIFEBOAT_REPO. If the store does not
     /// report which packs are cold, the command gets all packs that the restore reads, and they count as
-    /// warm when it ends. `warm_up_command` in the configuration does the same for a repository.
+    /// warm when it exits. `warm_up_command` in the configuration does the same for a repository.
     #[arg(long, value_name = "COMMAND", requires = "warm_up")]
     pub warm_up_command: Option<String>,
 }
@@ -171,7 +171,7 @@ pub(crate) fn run(
         return Ok(None);
     }
     context.output.note(&format!(
-        "requested; nothing was restored yet: {}\nrepeat the command, with or without --no-wait",
+        "warm-up requested; nothing was restored yet: {}\nrepeat the command, with or without --no-wait",
         summary(&left)
     ));
     Ok(Some(CommandOutcome::Reported(ErrorKind::Waiting)))

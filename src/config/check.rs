@@ -70,7 +70,7 @@ fn jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
         .filter(|(_, one)| !has_default && !one.contains_key("repository"))
     {
         let message =
-            format!("[fleet.{}] lacks the key `repository`, and there is no default one", key.get_ref());
+            format!("[fleet.{}] lacks the key `repository`, and there is no default repository", key.get_ref());
         diagnostics.push(Diagnostic::at(key.span(), message));
     }
     for (key, table) in named_tables(file, "job") {
@@ -96,18 +96,18 @@ fn jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
         if let Some(snapshot) =
             table.get("snapshot").filter(|_| sources.is_none() && !table.contains_key("stream"))
         {
-            diagnostics.push(Diagnostic::at(snapshot.span(), "`snapshot` is for a job with `sources`"));
+            diagnostics.push(Diagnostic::at(snapshot.span(), "`snapshot` requires a job with `sources`"));
         }
         if let Some(pause) = table.get("pause").filter(|pause| pause.get_ref().as_bool() == Some(true)) {
             if !table.contains_key("compose") {
-                diagnostics.push(Diagnostic::at(pause.span(), "`pause` is for a job with `compose`"));
+                diagnostics.push(Diagnostic::at(pause.span(), "`pause` requires a job with `compose`"));
             } else if table.contains_key("freeze") {
                 diagnostics.push(Diagnostic::at(pause.span(), "`pause` and `freeze` exclude each other"));
             }
         }
         if !table.contains_key("repository") && !has_default {
             let message =
-                format!("[job.{}] lacks the key `repository`, and there is no default one", key.get_ref());
+                format!("[job.{}] lacks the key `repository`, and there is no default repository", key.get_ref());
             diagnostics.push(Diagnostic::at(key.span(), message));
         }
     }

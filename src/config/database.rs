@@ -14,7 +14,7 @@ const CONTAINER: ValueKind = ValueKind::Checked("the name of a container, as `do
     if container::is_valid_name(name) {
         Ok(())
     } else {
-        Err(format!("`{name}` cannot be the name of a container"))
+        Err(format!("`{name}` is not a valid container name"))
     }
 });
 
@@ -28,17 +28,18 @@ keys! {
         /// cluster's files). redis: `stream` (the default), or `bgsave` if the server
         /// refuses SYNC.
         method: Option<String> = ValueKind::Word(METHODS),
-        /// postgres: how far back it shall be possible to recover to any second, such as "14d". It implies
+        /// postgres: the point-in-time recovery window, such as "14d". It implies
         /// `method = "base"`; `lifeboat wal setup` makes the server archive its WAL.
         point_in_time: Option<Duration>,
-        /// With `point_in_time`: once so much WAL waits to be archived, such as "20GiB", the oldest is given up, so that the
-        /// server's disk does not fill. That leaves a gap. `lifeboat wal setup --apply` applies it (default: no limit).
+        /// With `point_in_time`: the maximum amount of WAL waiting to be archived, such as "20GiB". At this limit the oldest
+        /// WAL is discarded so that the server's disk does not fill, which leaves a gap in the archive.
+        /// `lifeboat wal setup --apply` applies the setting (default: no limit).
         waiting_wal_limit: Option<u64>,
-        /// true: if the dump fails, no snapshot is made. false: the snapshot is made without this database,
+        /// true: if the dump fails, no snapshot is created. false: the snapshot is created without this database,
         /// and the exit status is 3. The default is true, unless the job has `pause` or `exclude_covered`.
         required: Option<bool>,
-        /// The container of Docker or podman whose own programs dump and load the database. Addresses, paths and
-        /// `run_as` are then as seen inside it.
+        /// The Docker or podman container in which the dump and load programs run. Addresses, paths and
+        /// `run_as` are then as seen inside the container.
         container: Option<String> = CONTAINER,
         /// The server's host (default: its usual socket on this machine).
         host: Option<String>,
@@ -48,7 +49,7 @@ keys! {
         port: Option<u16> = ValueKind::Integer(1, 65_535),
         /// The database user.
         user: Option<String>,
-        /// A file whose first line is that user's password.
+        /// A file whose first line is the database user's password.
         password_file: Option<PathBuf>,
         /// The name of an environment variable that contains the password.
         password_env: Option<String>,
@@ -63,9 +64,9 @@ keys! {
         bin_dir: Option<PathBuf>,
         /// Extra arguments for the dump program.
         options: Vec<String>,
-        /// Only these databases (default: all except the system databases).
+        /// Dump only these databases (default: all except the system databases).
         databases: Vec<String>,
-        /// Leave out these databases.
+        /// Exclude these databases.
         exclude: Vec<String>,
         /// Dump roles, users and grants as well (default: true).
         globals: Option<bool>,
@@ -80,7 +81,7 @@ keys! {
         restore: Vec<String>,
         /// engine "command": the name of the dump (default: `dump`).
         file: Option<String>,
-        /// Time limit for the whole dump (default: none).
+        /// Timeout for the whole dump (default: none).
         time_limit: Option<Duration>,
     }
 }
@@ -111,8 +112,8 @@ impl DatabaseSettings {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
         match self.engine() {
             _ if self.name.starts_with('.') || !self.name.chars().all(is_plain) => {
-                let why = "is not a valid name for a database: letters, digits, `.`, `_` and `-`, not \
-                           beginning with a dot";
+                let why = "is not a valid name for a database: use letters, digits, `.`, `_` and `-`, and do not \
+                           begin with a dot";
                 return Some(("name", format!("`{}` {why}", self.name)));
             }
             Some(DatabaseEngine::Sqlite) if self.path.is_none() => return lacks("path"),
@@ -124,13 +125,13 @@ impl DatabaseSettings {
             return Some(("name", why.to_owned()));
         }
         if self.point_in_time.is_some() && self.engine() != Some(DatabaseEngine::PostgresBase) {
-            let why = "only base backups of postgres can be recovered to a point in time";
+            let why = "only postgres base backups can be recovered to a point in time";
             return Some(("point_in_time", why.to_owned()));
         }
         if self.waiting_wal_limit.is_some_and(|bytes| bytes < 1 << 20) {
             return Some((
                 "waiting_wal_limit",
-                "write a size of several WAL segments, such as \"20GiB\"".to_owned(),
+                "specify a size of several WAL segments, such as \"20GiB\"".to_owned(),
             ));
         }
         match (self.engine(), self.method.as_deref()) {
@@ -138,7 +139,7 @@ impl DatabaseSettings {
             | (Some(DatabaseEngine::Postgres), Some("dump"))
             | (Some(DatabaseEngine::PostgresBase), Some("base"))
             | (Some(DatabaseEngine::Redis), Some("stream" | "bgsave")) => None,
-            (_, Some(method)) => Some(("method", format!("there is no `{method}` for {}", self.engine))),
+            (_, Some(method)) => Some(("method", format!("method `{method}` is not supported for {}", self.engine))),
         }
     }
 }

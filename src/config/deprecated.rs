@@ -1,7 +1,7 @@
 //! Deprecated commands, options and keys, and their replacements.
 //!
-//! All of them are still accepted, and do what they did if that still has a meaning. They are hidden from
-//! help and manual. `config check` names those that a configuration uses.
+//! All of them are still accepted, and keep their effect where it still applies. They are hidden from
+//! the help and the manual. `config check` lists the ones that a configuration uses.
 
 use std::time::Duration;
 
@@ -25,8 +25,8 @@ pub enum SettingScope {
 
 const TRUSTED: &str = "`--trusted` allows both, which is the default unless the snapshot's key was removed";
 const UNUSED: &str = "it never had an effect";
-const ONE_TIMEOUT: &str = "`timeout` sets all three time limits";
-const PROBED: &str = "it has no effect: `init` finds out whether the store has conditional writes, and \
+const ONE_TIMEOUT: &str = "`timeout` sets all three timeouts";
+const PROBED: &str = "it has no effect: `init` detects whether the store supports conditional writes, and \
                       backups are safe without them";
 
 /// Every deprecated name, with its replacement.
@@ -34,25 +34,25 @@ pub const DEPRECATED: &[(SettingScope, &str, &str)] = &[
     (
         SettingScope::CommandLine,
         "replica add",
-        "`replica sync NAME` fills a replica that is in the configuration",
+        "`replica sync NAME` populates a configured replica",
     ),
     (SettingScope::CommandLine, "replica heal", "`replica sync --deep` does the same"),
     (SettingScope::CommandLine, "replica verify", "`replica status` does the same"),
-    (SettingScope::CommandLine, "setup --tell", "the option is called `--notify`"),
-    (SettingScope::CommandLine, "setup --tell-as", "the option is called `--notify-as`"),
-    (SettingScope::CommandLine, "check --mend", "the option is called `--repair`"),
-    (SettingScope::CommandLine, "prune --patience", "the option is called `--grace-period`"),
-    (SettingScope::CommandLine, "rescue --card", "the option is called `--interface`"),
+    (SettingScope::CommandLine, "setup --tell", "the option is now called `--notify`"),
+    (SettingScope::CommandLine, "setup --tell-as", "the option is now called `--notify-as`"),
+    (SettingScope::CommandLine, "check --mend", "the option is now called `--repair`"),
+    (SettingScope::CommandLine, "prune --patience", "the option is now called `--grace-period`"),
+    (SettingScope::CommandLine, "rescue --card", "the option is now called `--interface`"),
     (SettingScope::CommandLine, "init --allow-unsafe-store", PROBED),
     (SettingScope::CommandLine, "store policy --time-based", PROBED),
     (SettingScope::CommandLine, "restore --allow-devices", TRUSTED),
     (SettingScope::CommandLine, "restore --allow-setuid", TRUSTED),
-    (SettingScope::CommandLine, "plan init --target converge", "the target is called `running-system`"),
-    (SettingScope::PlanFile, "target.kind = converge", "the target is called `running-system`"),
+    (SettingScope::CommandLine, "plan init --target converge", "the target is now called `running-system`"),
+    (SettingScope::PlanFile, "target.kind = converge", "the target is now called `running-system`"),
     (SettingScope::PlanFile, "component(packages).method", UNUSED),
     (SettingScope::PlanFile, "component(users).method", UNUSED),
     (SettingScope::PlanFile, "component(services).method", UNUSED),
-    (SettingScope::Job, "expect_every", "it is the job's `objectives.rpo`"),
+    (SettingScope::Job, "expect_every", "use the job's `objectives.rpo`"),
     (SettingScope::Repository, "check_every", "`check_every` in [objectives] does the same"),
     (
         SettingScope::Repository,
@@ -67,7 +67,7 @@ pub const DEPRECATED: &[(SettingScope, &str, &str)] = &[
     (
         SettingScope::Bucket,
         "storage_class_packs",
-        "`storage_class` alone applies to packs of file contents only",
+        "`storage_class`, if set on its own, applies only to packs of file contents",
     ),
     (SettingScope::Bucket, "connect_timeout", ONE_TIMEOUT),
     (SettingScope::Bucket, "first_byte_timeout", ONE_TIMEOUT),

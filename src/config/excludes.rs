@@ -1,33 +1,33 @@
-//! The options of `lifeboat backup` that leave files out.
+//! The options of `lifeboat backup` that exclude files.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use crate::values::parse_size;
 
-/// Options that leave files out.
+/// Options that exclude files.
 #[derive(Clone, Debug, Default, clap::Args)]
-#[command(next_help_heading = "What to leave out")]
+#[command(next_help_heading = "Exclude options")]
 pub struct ExcludeArgs {
-    /// Leave out files and directories that match this pattern; may be given several times
+    /// Exclude files and directories that match this pattern; may be given several times
     ///
-    /// A pattern is a name, or names joined by slashes, and matches at any depth; a leading slash ties it to
-    /// the top. `*` and `?` match anything but a slash, `**` any number of directories; a trailing slash
+    /// A pattern is a name, or names joined by slashes, and matches at any depth; a leading slash anchors it at
+    /// the root. `*` and `?` match anything but a slash, `**` any number of directories; a trailing slash
     /// matches directories only.
     ///
     /// `*.tmp` matches /a/x.tmp; `.cache` matches /home/anna/.cache and everything in it; `build/out` matches
-    /// /src/build/out; `/var/tmp` matches only that, and not /srv/var/tmp; `/home/*/.cache/` matches the
-    /// directory .cache of each home; `/var/tmp/*` keeps the directory itself, but empty.
+    /// /src/build/out; `/var/tmp` matches only that path, and not /srv/var/tmp; `/home/*/.cache/` matches the
+    /// .cache directory in each home directory; `/var/tmp/*` keeps the directory itself, but empty.
     ///
-    /// `!PATTERN` includes again what an earlier pattern left out, because the last match decides, but not
-    /// inside a directory that is itself left out. So `/srv/*` and `!/srv/www` keep only /srv/www.
+    /// `!PATTERN` re-includes files that an earlier pattern excluded, because the last match wins. It has no effect
+    /// inside a directory that is itself excluded. So `/srv/*` and `!/srv/www` keep only /srv/www.
     ///
-    /// Files named `.lifeboatignore` contain patterns for their own directory; a leading slash ties them to
-    /// it. --dry-run shows the effect of each pattern, and lists those that match nothing.
+    /// Files named `.lifeboatignore` contain patterns for their own directory; a leading slash anchors a pattern at
+    /// that directory. --dry-run shows the effect of each pattern, and lists the patterns that match nothing.
     #[arg(long, short, value_name = "PATTERN")]
     pub exclude: Vec<String>,
 
-    /// Like --exclude, but ignoring upper and lower case
+    /// Like --exclude, but case-insensitive
     #[arg(long, value_name = "PATTERN")]
     pub iexclude: Vec<String>,
 
@@ -35,27 +35,27 @@ pub struct ExcludeArgs {
     #[arg(long, value_name = "FILE")]
     pub exclude_file: Vec<PathBuf>,
 
-    /// Leave out the contents of directories marked with CACHEDIR.TAG
+    /// Exclude the contents of directories marked with CACHEDIR.TAG
     #[arg(long)]
     pub exclude_caches: bool,
 
-    /// Leave out the contents of directories that contain this file
+    /// Exclude the contents of directories that contain this file
     #[arg(long, value_name = "NAME")]
     pub exclude_if_present: Vec<OsString>,
 
-    /// Leave out files larger than this
+    /// Exclude files larger than this
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     pub exclude_larger_than: Option<u64>,
 
-    /// Leave out files with the `d` attribute (chattr +d)
+    /// Exclude files with the `d` attribute (chattr +d)
     #[arg(long)]
     pub nodump: bool,
 
-    /// Leave out files with this extended attribute, such as user.xdg.robots.backup
+    /// Exclude files with this extended attribute, such as user.xdg.robots.backup
     #[arg(long, value_name = "NAME")]
     pub exclude_xattr: Vec<OsString>,
 
-    /// Do not enter other file systems; mount points are kept as empty directories
+    /// Do not cross file system boundaries; mount points are kept as empty directories
     ///
     /// A second mount of the same disk counts as the same file system. A single file that is mounted from
     /// elsewhere is included.

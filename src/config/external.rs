@@ -1,4 +1,4 @@
-//! The secrets and files that a configuration names but does not contain, which a new machine therefore lacks.
+//! The secrets and files that a configuration references but does not contain, which a new machine therefore lacks.
 
 use monitoring::notify::model::SecretSource;
 
@@ -46,7 +46,7 @@ pub fn describe(source: &SecretSource) -> Option<String> {
         SecretSource::File(path) => path.to_string_lossy().into_owned(),
         SecretSource::Variable(name) => format!("the variable {name}"),
         SecretSource::Command(command) => format!("the output of `{command}`"),
-        SecretSource::Credential(name) => format!("systemd's credential {name}"),
+        SecretSource::Credential(name) => format!("the systemd credential {name}"),
         SecretSource::Program(_) | SecretSource::Plain(_) => return None,
     })
 }

@@ -1,4 +1,4 @@
-//! `[fleet.NAME]`: what this machine does for other hosts of a repository.
+//! `[fleet.NAME]`: the maintenance that this machine performs for other hosts of a repository.
 
 use monitoring::health::objectives::Objectives;
 use support::keys;
@@ -14,16 +14,16 @@ pub(crate) const HOSTS: ValueKind = ValueKind::CheckedList("a list of host names
 keys! {
     /// `[fleet.NAME]`.
     pub struct FleetSettings {
-        /// The repository that the hosts back up to (default: the default one).
+        /// The repository that the hosts back up to (default: the default repository).
         repository: Option<String> = ValueKind::Name(&["repository"]),
         /// The hosts that this table covers (default: all others).
         hosts: Vec<String> = HOSTS,
-        /// The jobs of theirs that it covers (default: all, and their backups without a job).
+        /// The jobs of those hosts that this table covers (default: all, including backups without a job).
         jobs: Vec<String>,
         /// Which of their snapshots to keep.
         retention: RetentionSettings,
-        /// How often this machine drills these jobs and checks the repository; the rest come from
-        /// [objectives]. `rpo` and `rto` apply only where a host has stated none of its own.
+        /// How often this machine drills these jobs and checks the repository; other objectives come from
+        /// [objectives]. `rpo` and `rto` apply only to hosts that have not reported their own.
         objectives: Objectives,
     }
 }

@@ -18,20 +18,20 @@ pub const GLOBAL_HEADING: &str = "Global options";
 pub struct GlobalArgs {
     /// The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]
     ///
-    /// If the configuration has a [repository.NAME] with this name, that is used; write ./NAME for a
+    /// If the configuration has a [repository.NAME] with this name, that repository is used; pass ./NAME for a
     /// directory of the same name. By default, the configuration's default repository is used, or its only
     /// one.
     #[arg(long, short, global = true, value_name = "URL")]
     pub repo: Option<String>,
 
-    /// Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]
+    /// Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]
     #[arg(long, global = true, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
     /// Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]
     ///
-    /// May be given several times. A file that is itself protected by a passphrase asks for it. If this or a
-    /// passphrase is given as an option, no key of the environment or the configuration is tried.
+    /// May be given several times. If the file is itself encrypted, its passphrase is prompted for. If this option or a
+    /// passphrase option is given, keys from the environment and the configuration are not tried.
     #[arg(long, short, global = true, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
 
@@ -40,7 +40,7 @@ pub struct GlobalArgs {
           conflicts_with_all = ["passphrase_command", "passphrase_fd"])]
     pub passphrase_file: Option<PathBuf>,
 
-    /// Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]
+    /// Read the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]
     ///
     /// The command runs with `sh -c`.
     #[arg(long, global = true, value_name = "COMMAND", conflicts_with = "passphrase_fd")]
@@ -60,11 +60,11 @@ pub struct GlobalArgs {
     #[arg(long, global = true, value_name = "DIR")]
     pub state_dir: Option<PathBuf>,
 
-    /// Stay within this much memory, such as 128M
+    /// Limit memory use to this size, such as 128M
     ///
-    /// Buffers, caches and the number of threads follow from it, and a large restore keeps its plan in the
-    /// cache directory. The default is a quarter of the machine's memory, or three quarters of the limit of
-    /// the process's control group if that is less. `lifeboat man memory` says what a limit does not cover.
+    /// Buffer sizes, cache sizes and the number of threads are derived from the limit, and a large restore keeps its plan
+    /// in the cache directory. The default is a quarter of the machine's memory, or three quarters of the process's cgroup
+    /// limit if that is less. `lifeboat man memory` explains what the limit does not cover.
     #[arg(long, global = true, value_name = "SIZE", value_parser = parse_size)]
     pub memory_limit: Option<u64>,
 
@@ -76,19 +76,19 @@ pub struct GlobalArgs {
     #[arg(long, global = true, value_name = "SIZE", value_parser = parse_size)]
     pub limit_download: Option<u64>,
 
-    /// Send at most this many requests at once to a store behind a network
+    /// Send at most this many requests at once to a remote store
     ///
-    /// Lifeboat starts with fewer, and reduces them when the store slows down or asks for it.
+    /// Lifeboat starts with fewer, and reduces them when the store slows down or throttles requests.
     #[arg(long, global = true, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub connections: Option<u16>,
 
     /// Show the repository as it was at this time, ignoring later deletions and changes
     ///
-    /// For commands that read, on a bucket that keeps versions. The time is that of the store's own clock.
+    /// Applies to read-only commands on a versioned bucket. The time is compared with the store's own clock.
     #[arg(long, global = true, value_name = "TIME", value_parser = parse_unambiguous_time)]
     pub as_of: Option<Timestamp>,
 
-    /// Print one JSON document on standard output, and nothing else there
+    /// Print only a single JSON document on standard output
     #[arg(long, global = true)]
     pub json: bool,
 
@@ -96,7 +96,7 @@ pub struct GlobalArgs {
     #[arg(long, short, global = true, conflicts_with = "verbose")]
     pub quiet: bool,
 
-    /// More detail; repeat for more
+    /// Print more detail; repeat to increase verbosity
     #[arg(long, short, global = true, action = ArgAction::Count)]
     pub verbose: u8,
 

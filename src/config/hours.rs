@@ -16,15 +16,15 @@ use crate::notify::model::TIME_OF_DAY;
 
 keys! {
     pub struct HoursSettings {
-        /// The start of these hours by this machine's clock, such as "08:00".
+        /// The start of the period in this machine's local time, such as "08:00".
         from: String [required] = TIME_OF_DAY,
-        /// Their end, such as "18:00"; on the next day unless it is later than `from`.
+        /// The end of the period, such as "18:00". A time that is not later than `from` means the next day.
         until: String [required] = TIME_OF_DAY,
-        /// The days on which they start (default: all).
+        /// The days on which the period starts (default: all).
         days: Vec<String> = ValueKind::Words(&DAYS),
-        /// Upload limit during them, in bytes per second; 0 for none (default: the repository's).
+        /// Upload limit during the period, in bytes per second; 0 for no limit (default: the repository's).
         limit_upload: Option<u64>,
-        /// Download limit during them, in bytes per second; 0 for none (default: the repository's).
+        /// Download limit during the period, in bytes per second; 0 for no limit (default: the repository's).
         limit_download: Option<u64>,
     }
 }

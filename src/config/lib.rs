@@ -1,5 +1,5 @@
 //! The configuration file, the environment and the global options.
-//! The modules of this crate are no interface: any release may change them.
+//! The modules of this crate are not a stable API: any release may change them.
 //!
 //! The working directory is deliberately not searched: a file that somebody left there could make `lifeboat`
 //! run commands. For the same reason, a file that anyone can write is refused.
@@ -37,7 +37,7 @@ use crate::model::{JobSettings, Settings};
 pub const SYSTEM_FILE: &str = "/etc/lifeboat/lifeboat.toml";
 /// The file beside the configuration in which `setup` saves the URL of the webhook.
 pub const HOOK_FILE: &str = "lifeboat.hook";
-/// The file beside the configuration with the key that `setup` makes.
+/// The file beside the configuration with the key that `setup` generates.
 pub const KEY_FILE: &str = "lifeboat.key";
 /// The start of a configuration that `setup` has written.
 pub const SETUP_HEADER: &str = "# Made by `lifeboat setup`";
@@ -54,7 +54,7 @@ pub enum SettingsError {
     #[error("the configuration {} cannot be read: {why}", escape::path(.path))]
     NotText { path: PathBuf, why: EncodingError },
     /// Any user could edit the file to run commands.
-    #[error("anyone can write the configuration {}, so it is not used (see chmod o-w)", escape::path(.path))]
+    #[error("refusing to use the configuration {}: it is world-writable (fix with chmod o-w)", escape::path(.path))]
     Writable { path: PathBuf },
     #[error("the configuration {} has {}", escape::path(.path), count(.mistakes))]
     Invalid {

@@ -31,7 +31,7 @@ pub fn lint_values(source: &str, settings: &Settings) -> Vec<Diagnostic> {
         if channel.r#type == "opsgenie"
             && channel.url.as_ref().is_none_or(|url| is_in_domain(url, "opsgenie.com"))
         {
-            let text = "Opsgenie's API ends on 2027-04-05; after moving to Jira Service Management, write \
+            let text = "Opsgenie's API shuts down on 2027-04-05; after moving to Jira Service Management, set \
                         type = \"jsm\" without a `url`";
             found.push(Diagnostic::warning(key.span(), text.to_owned()));
         }

@@ -30,7 +30,7 @@ use crate::values::parse_host;
 
 const REPOSITORY_NAME: ValueKind = ValueKind::Name(&["repository"]);
 const HOST: ValueKind =
-    ValueKind::Checked("a host's name in quotes: letters, digits, `.`, `_` and `-`", |text| {
+    ValueKind::Checked("a host name in quotes: letters, digits, `.`, `_` and `-`", |text| {
         parse_host(text).map(drop)
     });
 const EXCLUDED: ValueKind = ValueKind::CheckedList(PATTERNS, pattern);
@@ -45,7 +45,7 @@ keys! {
         defaults: Defaults,
         /// Objectives for all jobs. `lifeboat status` checks them, and `lifeboat watch` raises alarms.
         objectives: Objectives,
-        /// Repositories, each with a name that --repo understands.
+        /// Repositories, each with a name that can be passed to --repo.
         repository: BTreeMap<String, RepositorySettings>,
         /// Jobs, each with a name that `lifeboat backup NAME` runs.
         job: BTreeMap<String, JobSettings>,
@@ -57,11 +57,11 @@ keys! {
         contact: BTreeMap<String, ContactSettings>,
         /// Several people under one name.
         group: BTreeMap<String, GroupSettings>,
-        /// Ways to notify people. Secrets are never written here, only where to find them.
+        /// Ways to notify people. Secrets are never stored here, only references to them.
         channel: BTreeMap<String, ChannelSettings>,
         /// Who is notified next if nobody acknowledges.
         escalation: BTreeMap<String, EscalationSettings>,
-        /// Your own wording for messages. If several templates match, the first by name is used.
+        /// Custom message templates. If several templates match, the first by name is used.
         template: BTreeMap<String, TemplateSettings>,
     }
 
@@ -75,9 +75,9 @@ keys! {
         cache_dir: Option<PathBuf>,
         /// The directory for pinned fingerprints and journals.
         state_dir: Option<PathBuf>,
-        /// The memory to stay within; by default a quarter of the machine's.
+        /// The memory limit; by default a quarter of the machine's memory.
         memory_limit: Option<u64>,
-        /// The zstd level.
+        /// The zstd compression level.
         compression: Option<i32> = COMPRESSION,
         /// How many files to read at once.
         read_concurrency: Option<usize> = READ_CONCURRENCY,
@@ -85,22 +85,22 @@ keys! {
 
     /// `[job.NAME]`.
     pub struct JobSettings {
-        /// The repository to back up to (default: the default one).
+        /// The repository to back up to (default: the default repository).
         repository: Option<String> = REPOSITORY_NAME,
         /// Files and directories to back up. This, `files_from`, `compose`, `stream` or `database` is required.
         sources: Vec<PathBuf>,
         /// Files that list more sources, as for --files-from. They are read after the `before` hooks.
         files_from: Vec<PathBuf>,
-        /// A project of Docker Compose or podman-compose, by its name or its directory. Its files, volumes and
-        /// bind mounts are backed up, with the images that no registry has.
+        /// A Docker Compose or podman-compose project, by name or directory. Its files, volumes and
+        /// bind mounts are backed up, along with any images that are not in a registry.
         compose: Option<String>,
-        /// Pause the project's containers for a moment, so that its files, with those of any database, are of one instant.
-        /// Without it, the data directory of a database that this job dumps is left out.
+        /// Pause the project's containers briefly, so that its files, including database files, are from one point in time.
+        /// Without this setting, the data directory of a database that this job dumps is excluded.
         pause: Option<bool>,
-        /// The longest pause (default: a minute). If that is not enough, the backup is partial.
+        /// The maximum pause (default: a minute). If the pause times out, the backup is partial.
         pause_limit: Option<Duration>,
-        /// Leave out live files that are saved in a better way: the data directories of the servers that this job dumps
-        /// whole, and what the projects of other jobs write to, as long as those jobs keep to their schedules.
+        /// Exclude live files that are backed up in a better way: the data directories of servers that this job dumps in
+        /// full, and the paths that other jobs' projects write to, as long as those jobs run on schedule.
         exclude_covered: Option<bool>,
         /// A program whose output is backed up instead of files.
         stream: Option<StreamSettings>,
@@ -111,23 +111,23 @@ keys! {
         host: Option<String> = HOST,
         /// Tags of the snapshots.
         tags: Vec<String> = TAGS,
-        /// Patterns of files to leave out: `*.tmp` and `app/cache` match at any depth, `/srv/tmp` only there.
+        /// Patterns of files to exclude: `*.tmp` and `app/cache` match at any depth, `/srv/tmp` only there.
         exclude: Vec<String> = EXCLUDED,
         /// Like `exclude`, but case-insensitive.
         iexclude: Vec<String> = EXCLUDED,
         /// Files containing exclude patterns, one per line.
         exclude_files: Vec<PathBuf>,
-        /// Leave out the contents of directories marked with CACHEDIR.TAG.
+        /// Exclude the contents of directories marked with CACHEDIR.TAG.
         exclude_caches: Option<bool>,
-        /// Leave out the contents of directories that contain a file with one of these names.
+        /// Exclude the contents of directories that contain a file with one of these names.
         exclude_if_present: Vec<String>,
-        /// Leave out files larger than this.
+        /// Exclude files larger than this.
         exclude_larger_than: Option<u64>,
-        /// Leave out files that have one of these extended attributes.
+        /// Exclude files that have one of these extended attributes.
         exclude_xattrs: Vec<String>,
-        /// Leave out files with the `d` attribute (chattr +d).
+        /// Exclude files with the `d` attribute (chattr +d).
         nodump: Option<bool>,
-        /// Do not enter other file systems.
+        /// Do not cross file system boundaries.
         one_file_system: Option<bool>,
         /// Do not treat a new ctime as a change.
         ignore_ctime: Option<bool>,
@@ -135,7 +135,7 @@ keys! {
         ignore_inode: Option<bool>,
         /// Record access times as well.
         with_atime: Option<bool>,
-        /// The zstd level.
+        /// The zstd compression level.
         compression: Option<i32> = COMPRESSION,
         /// How many files to read at once.
         read_concurrency: Option<usize> = READ_CONCURRENCY,
@@ -144,22 +144,22 @@ keys! {
         /// Include LUKS headers in the system's state. Anyone who can read a snapshot and knows any
         /// passphrase that a header ever had can open the disk.
         luks_headers: Option<bool>,
-        /// Commands that `drill --boot` runs as root in the started machine, each with `sh`. Each has a minute to
-        /// end with 0, and is repeated meanwhile.
+        /// Commands that `drill --boot` runs as root in the booted machine, each with `sh`. Each command is retried for
+        /// up to a minute until it exits with status 0.
         boot_checks: Vec<String>,
-        /// Units that may fail in that machine, because they need hardware or a network.
+        /// systemd units that may fail in the booted machine, because they need hardware or a network.
         boot_may_fail: Vec<String>,
-        /// How much time may lie between two scheduled runs of `drill --boot` for this host, such as "90d".
+        /// The maximum interval between scheduled runs of `drill --boot` for this host, such as "90d".
         boot_every: Option<Duration>,
-        /// Commands that pause writers while the files are read, or while the snapshot below is made.
+        /// Commands that pause writers while the files are read, or while the file system snapshot is created.
         freeze: Option<FreezeSettings>,
         /// A file system snapshot to read instead of the live files. The original paths are recorded.
         snapshot: Option<SnapshotSettings>,
         /// Commands to run before and after the backup, each with `sh -c`. LIFEBOAT_JOB contains the job's
         /// name. For `after` and `on_failure`, LIFEBOAT_STATUS contains the exit status of the backup,
-        /// LIFEBOAT_SNAPSHOT the id of a new snapshot, and LIFEBOAT_ERROR the error. They do not get the
+        /// LIFEBOAT_SNAPSHOT the id of a new snapshot, and LIFEBOAT_ERROR the error. Hooks do not inherit the
         /// variables with the repository's passphrase and the store's credentials. If the job is already
-        /// running, none of them runs.
+        /// running, no hook runs.
         hooks: HookSettings,
         /// When scheduled backups run, in this machine's time zone; `lifeboat schedule install` activates the
         /// schedule.
@@ -170,7 +170,7 @@ keys! {
         retention_hosts: Vec<String> = HOSTS,
         /// Notification rules for this job's backups.
         notify: Vec<RuleSettings> = RULES,
-        /// Objectives for this job only, such as { rpo = "2h" }; the rest come from [objectives].
+        /// Objectives for this job only, such as { rpo = "2h" }; other objectives come from [objectives].
         objectives: Objectives,
         /// The job's `rpo`.
         expect_every: Option<Duration> [former],
@@ -195,7 +195,7 @@ keys! {
         after: Vec<String>,
         /// Run after `after` if anything failed: the backup, a hook, or the preparation.
         on_failure: Vec<String>,
-        /// Time limit for each command (default: an hour).
+        /// Timeout for each command (default: an hour).
         timeout: Option<Duration>,
     }
 }

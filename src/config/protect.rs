@@ -13,13 +13,13 @@ use support::schema::{TableVariant, ValueKind, field, required, variant};
 keys! {
     /// `[job.NAME.freeze]`.
     pub struct FreezeSettings {
-        /// Commands for `sh -c` that freeze, in order; if one fails, nothing is backed up.
+        /// Commands for `sh -c` that freeze the writers, run in order; if one fails, nothing is backed up.
         freeze: Vec<String>,
-        /// Commands for `sh -c` that thaw. They run once the snapshot is made or, without a snapshot, once
+        /// Commands for `sh -c` that thaw the writers. They run once the snapshot is created or, without a snapshot, once
         /// the files are read. They also run at the deadline or if lifeboat is killed, and may run when
         /// nothing was frozen.
         thaw: Vec<String> [required],
-        /// How long anything may stay frozen (default: 60s).
+        /// The maximum duration of a freeze (default: 60s).
         deadline: Option<Duration>,
     }
 }
@@ -59,15 +59,15 @@ const KINDS: &[TableVariant] = &[
     variant("zfs", "A dataset.", &[]),
     variant(
         "command",
-        "Anything else, by commands of your own.",
+        "Any other kind of snapshot, using custom commands.",
         &[&[
             required("of", ValueKind::Path, "The directory, or the block device, to take a snapshot of."),
-            required("create", ValueKind::Texts, "Commands for `sh -c` that make it."),
+            required("create", ValueKind::Texts, "Commands for `sh -c` that create the snapshot."),
             required("path", ValueKind::Path, "The path of the snapshot of `of`."),
             required(
                 "remove",
                 ValueKind::Texts,
-                "Commands for `sh -c` that remove it; also run if an earlier run was killed.",
+                "Commands for `sh -c` that remove the snapshot; they also run if an earlier run was killed.",
             ),
         ]],
     ),

@@ -60,21 +60,21 @@ keys! {
         passphrase_file: Option<PathBuf>,
         /// A command for `sh -c` whose first line of output is the passphrase.
         passphrase_command: Option<String>,
-        /// How much parity new data gets, to mend bad sectors: up to "25%", and "on" is "3%" (default: on in a
+        /// How much parity new data gets, to repair bad sectors: up to "25%", and "on" is "3%" (default: on in a
         /// directory and over SSH, off in a bucket). See lifeboat-parity(7).
         parity: Option<String> = PARITY,
         /// Let `prune` rewrite old versions so that they take less space (default: true). Switch it off where reading costs
         /// more than space.
         regroup: Option<bool>,
-        /// Where disks take turns: how long one may stay connected before that is a problem, or "0s" for ever (default:
-        /// 40d, once a disk has come back). If it is set, a mirror may stay unmounted for as long.
+        /// With rotating disks: how long one disk may stay connected before a problem is reported, or "0s" for no limit
+        /// (default: 40d, once a disk has been reconnected). If this is set, a mirror may stay unmounted for the same time.
         /// See lifeboat-rotating-disks(7).
         swap_within: Option<Duration>,
         /// Upload limit, in bytes per second.
         limit_upload: Option<u64>,
         /// Download limit, in bytes per second.
         limit_download: Option<u64>,
-        /// Other limits for certain times of the day, one table each. They take effect during a run too.
+        /// Bandwidth limits for certain times of the day, one table each. They take effect during a run too.
         hours: Vec<HoursSettings>,
         /// Concurrent requests to a remote store (default: 32).
         connections: Option<u16> = ValueKind::Integer(1, 1024),
@@ -82,7 +82,7 @@ keys! {
         retries: Option<u32> = ValueKind::Integer(0, 1000),
         /// The time limit for retries (default: 15m).
         retry_deadline: Option<Duration>,
-        /// Further stores with the same contents, one table each; `url` above is the first replica. All hosts
+        /// Additional stores with the same contents, one table each; `url` above is the first replica. All hosts
         /// must list the same required replicas in the same order.
         replica: Vec<ReplicaSettings>,
         /// The name of the first replica, at `url` (default: `primary`).
@@ -97,9 +97,9 @@ keys! {
         /// than half of them).
         write_quorum: Option<usize> = ValueKind::Integer(1, 16),
         /// Which replica is read: the one expected to finish first (`fastest`, the default), each in turn,
-        /// the one with the fewest requests under way, or always the same one for an object (`hash`).
+        /// the one with the fewest requests in flight, or always the same one for an object (`hash`).
         read_policy: Option<String> = ValueKind::Word(ReadPolicy::WORDS),
-        /// A command for `sh -c` that warms objects up if the store cannot do it itself; `restore --warm-up`
+        /// A command for `sh -c` that retrieves objects from cold storage if the store cannot; `restore --warm-up`
         /// passes their keys, one per line.
         warm_up_command: Option<String>,
         /// Backups renew the locks of snapshots younger than this, and of each host's newest snapshot
@@ -112,9 +112,9 @@ keys! {
         s3: S3Settings,
         /// Notification rules for this repository's checks, restores and replicas.
         notify: Vec<RuleSettings> = RULES,
-        /// How much time may lie between two checks.
+        /// The maximum interval between checks.
         check_every: Option<Duration> [former],
-        /// How much time may lie between two runs of `replica sync`.
+        /// The maximum interval between runs of `replica sync`.
         replica_sync_every: Option<Duration> [former],
     }
 
@@ -126,10 +126,10 @@ keys! {
         url: String [required] = URL,
         /// The failure domain: a site, a provider, a shelf of disks.
         zone: Option<String>,
-        /// `required` replicas make up the write quorum; a `mirror` gets everything, but no write waits for
+        /// `required` replicas make up the write quorum; a `mirror` receives all data, but no write waits for
         /// it. The default is `required`.
         role: Option<String> = ValueKind::Word(ROLES),
-        /// The replica's share of the reads; with 0, it is read only if no other replica answers.
+        /// The replica's share of the reads; with 0, it is read only if no other replica responds.
         weight: Option<u32> = ValueKind::Integer(0, 1000),
     }
 
@@ -140,7 +140,7 @@ keys! {
         endpoint: Option<String>,
         /// The bucket's region.
         region: Option<String>,
-        /// Put the bucket's name in the path, not in the host; the default is true if an endpoint is given.
+        /// Put the bucket's name in the path, not in the host name; the default is true if an endpoint is given.
         path_style: Option<bool>,
         /// The profile of ~/.aws/config and ~/.aws/credentials to use.
         profile: Option<String>,
@@ -148,18 +148,18 @@ keys! {
         ca_bundle: Option<PathBuf>,
         /// An HTTP proxy, such as "http://proxy:3128" (default: HTTPS_PROXY, HTTP_PROXY and NO_PROXY).
         proxy: Option<String>,
-        /// The server-side encryption that every upload asks for: "AES256", "aws:kms" or "aws:kms:dsse"
+        /// The server-side encryption that every upload requests: "AES256", "aws:kms" or "aws:kms:dsse"
         /// (default: the bucket's own).
         sse: Option<String>,
-        /// The id, alias or ARN of the KMS key for that.
+        /// The id, alias or ARN of the KMS key for `sse`.
         sse_kms_key: Option<String>,
-        /// Agree to pay for requests and downloads, as a bucket with Requester Pays demands.
+        /// Agree to pay for requests and downloads, as a Requester Pays bucket requires.
         request_payer: Option<bool>,
         /// The storage class for packs of file contents, such as "STANDARD_IA", "GLACIER" or "DEEP_ARCHIVE";
         /// objects that every command needs stay in the default class.
         storage_class: Option<String>,
-        /// How long the provider bills an object at least; `prune` rewrites no younger pack (default: by the storage class,
-        /// and 90d at Wasabi).
+        /// The minimum storage duration that the provider bills for; `prune` does not rewrite younger packs (default:
+        /// depends on the storage class; 90d at Wasabi).
         billed_for: Option<String> = ValueKind::Duration,
         /// The checksum of uploads: "crc32" or "on" (the default), "crc32c", "crc64nvme", or "off" for
         /// servers that refuse checksums.
@@ -167,12 +167,12 @@ keys! {
         /// How long the server may be unresponsive (default: 30s).
         timeout: Option<String> = ValueKind::Duration,
         /// "governance" or "compliance": lock packs, segments, snapshots, key slots, the config, evidence and
-        /// runbooks by Object Lock as they are written. Object Lock must be enabled for the bucket. `lifeboat
+        /// runbooks with Object Lock as they are written. Object Lock must be enabled for the bucket. `lifeboat
         /// init` records the setting, and every host follows it.
         lock: Option<String>,
         /// The duration of a lock, from when an object is written or its lock is renewed (default: 30d).
         lock_for: Option<String> = ValueKind::Duration,
-        /// The storage class for packs of file contents; `storage_class` is then that of the rest.
+        /// The storage class for packs of file contents; `storage_class` then applies to all other objects.
         storage_class_packs: Option<String> [former],
         /// `timeout` for connecting.
         connect_timeout: Option<String> [former] = ValueKind::Duration,
@@ -180,7 +180,7 @@ keys! {
         first_byte_timeout: Option<String> [former] = ValueKind::Duration,
         /// `timeout` within a transfer.
         stall_timeout: Option<String> [former] = ValueKind::Duration,
-        /// How much is left of a lock when it is renewed.
+        /// The remaining lock duration at which a lock is renewed.
         lock_renew: Option<String> [former] = ValueKind::Duration,
         /// Has no effect.
         conditional: Option<String> [former],

@@ -23,38 +23,38 @@ keys! {
     #[derive(PartialEq, clap::Args)]
     #[command(next_help_heading = "What to keep")]
     pub struct RetentionSettings {
-        /// Keep this many of the newest.
+        /// Keep this many of the newest snapshots.
         keep_last: Option<u32> = ValueKind::Integer(0, 1_000_000) => #[arg(long, value_name = "N")],
-        /// Keep all that are younger than this, such as 14d or 1y6mo.
+        /// Keep all snapshots younger than this, such as 14d or 1y6mo.
         keep_within: Option<KeepWithin>
             => #[arg(long, value_name = "INTERVAL", value_parser = KeepWithin::parse_argument)],
-        /// Keep the newest of each of N hours, or of each hour within an interval such as 2d.
+        /// Keep the newest snapshot of each of N hours, or of each hour within an interval such as 2d.
         keep_hourly: Option<KeepRule>
             => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
-        /// Keep the newest of each of N days, or of each day within an interval; days without a snapshot do
+        /// Keep the newest snapshot of each of N days, or of each day within an interval; days without a snapshot do
         /// not count.
         keep_daily: Option<KeepRule>
             => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
-        /// Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval.
+        /// Keep the newest snapshot of each of N weeks, which begin on Monday, or of each week within an interval.
         keep_weekly: Option<KeepRule>
             => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
-        /// Keep the newest of each of N months, or of each month within an interval.
+        /// Keep the newest snapshot of each of N months, or of each month within an interval.
         keep_monthly: Option<KeepRule>
             => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
-        /// Keep the newest of each of N quarters, or of each quarter within an interval.
+        /// Keep the newest snapshot of each of N quarters, or of each quarter within an interval.
         keep_quarterly: Option<KeepRule>
             => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
-        /// Keep the newest of each of N years, or of each year within an interval. For any period, `unlimited`
-        /// keeps one of each for ever.
+        /// Keep the newest snapshot of each of N years, or of each year within an interval. For any period, `unlimited`
+        /// keeps one snapshot per period forever.
         keep_yearly: Option<KeepRule>
             => #[arg(long, value_name = "N|INTERVAL", value_parser = KeepRule::parse, allow_negative_numbers = true)],
-        /// Keep all with this tag, or with any of several tags.
+        /// Keep all snapshots with this tag, or with any of several tags.
         keep_tags: Vec<String> = TAGS
             => #[arg(long = "keep-tag", value_name = "TAG", value_parser = parse_tag)],
-        /// Use the days of this time zone, such as Europe/Berlin, instead of this machine's.
+        /// Use this time zone for calendar periods, such as Europe/Berlin, instead of this machine's.
         time_zone: Option<String> = TIME_ZONE
             => #[arg(long, value_name = "ZONE", value_parser = parse_time_zone)],
-        /// Forget at most this share of a job's snapshots at once, the youngest first; 25% if not given.
+        /// Forget at most this percentage of a job's snapshots at once, the youngest first; 25% if not given.
         ///
         /// The limit stops a flood of new snapshots from displacing the older ones overnight. It is never
         /// lower than ten snapshots.

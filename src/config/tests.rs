@@ -262,7 +262,7 @@ fn every_mistake_is_found_at_its_place() {
         ),
         (
             "[repository.a]\nurl = '/r'\n[[repository.a.replica]]\nname = 'x'\nurl = '/r/'",
-            &[(4, 8, "the same place", None)],
+            &[(4, 8, "the same location", None)],
         ),
         (
             "[repository.a]\nurl = '/r'\n[[repository.a.replica]]\nname = 'primary'\nurl = '/x'\n\
@@ -271,7 +271,7 @@ fn every_mistake_is_found_at_its_place() {
         ),
         (
             "[repository.a]\nurl = '/r'\nwrite_quorum = 1\n[[repository.a.replica]]\nname = 'x'\nurl = '/x'",
-            &[(3, 16, "2 to 2 of them must hold", None)],
+            &[(3, 16, "must be from 2 to 2", None)],
         ),
         ("[job.j]", &[(1, 6, "lacks the key `sources`", None)]),
         ("[job.j]\nsources = []", &[(2, 11, "would back up nothing", None)]),
@@ -283,14 +283,14 @@ fn every_mistake_is_found_at_its_place() {
         ),
         (
             "[repository.a]\nurl = '/a'\n[repository.b]\nurl = '/b'\n[job.j]\nsources = '/a'",
-            &[(5, 6, "there is no default one", None)],
+            &[(5, 6, "there is no default repository", None)],
         ),
-        ("[job.j]\nsources = '/a'\nexclude_larger_than = '5Q'", &[(3, 23, "a size is", None)]),
+        ("[job.j]\nsources = '/a'\nexclude_larger_than = '5Q'", &[(3, 23, "expected a size", None)]),
         ("[job.j]\nsources = '/a'\nexclude_caches = 'yes'", &[(3, 18, "cannot be a string", None)]),
         ("[job.j]\nsources = '/a'\ncompression = 23", &[(3, 15, "out of range", None)]),
         ("[job.j]\nsources = '/a'\ncompression = 99999999999999999999", &[(3, 15, "", None)]),
-        ("[job.j]\nsources = '/a'\ntags = ['a b']", &[(3, 9, "a tag is one word", None)]),
-        ("[job.j]\nsources = '/a'\nhost = 'a/b'", &[(3, 8, "a host's name has", None)]),
+        ("[job.j]\nsources = '/a'\ntags = ['a b']", &[(3, 9, "a tag must be one word", None)]),
+        ("[job.j]\nsources = '/a'\nhost = 'a/b'", &[(3, 8, "a host name may", None)]),
         ("[job.j]\nsources = '/a'\n[job.j.hooks]\ntimeout = 90", &[(4, 11, "cannot be an integer", None)]),
         ("[job.j]\nsources = '/a'\nhooks = 'x'", &[(3, 9, "cannot be a string", None)]),
         (
@@ -318,7 +318,7 @@ fn every_mistake_is_found_at_its_place() {
             "[contact.a]\nemail = 'x'\nphone = '0170'",
             &[
                 (1, 10, "lacks the key `channels`", None),
-                (2, 9, "not a mail address", None),
+                (2, 9, "not an email address", None),
                 (3, 9, "not a phone number", None),
             ],
         ),
@@ -344,7 +344,7 @@ fn every_mistake_is_found_at_its_place() {
         (
             "[contact.a]\nchannels = []\ntime_zone = 'Mars'\nquiet = [{ from = '25:00' }]",
             &[
-                (3, 13, "no time zone", None),
+                (3, 13, "unknown time zone", None),
                 (4, 10, "lacks the key `until`", None),
                 (4, 19, "not a time of day", None),
             ],
@@ -354,7 +354,7 @@ fn every_mistake_is_found_at_its_place() {
             &[(2, 11, "no contact named", None), (3, 16, "`rotate_from`", None)],
         ),
         ("[escalation.e]", &[(1, 13, "lacks the key `step`", None)]),
-        ("[template.t]\ntitle = '{hots}'", &[(2, 9, "there is no `{hots}`", None)]),
+        ("[template.t]\ntitle = '{hots}'", &[(2, 9, "unknown placeholder `{hots}`", None)]),
         ("[group.x]\nmembers = 'x'\n[contact.x]\nchannels = []", &[(1, 8, "is called `x` too", None)]),
     ];
     for (file, expected) in table {

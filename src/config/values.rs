@@ -28,7 +28,7 @@ pub fn parse_time(text: &str) -> Result<Timestamp, String> {
     period::parse_lenient(text, SystemClock.now()).map(|moment| moment.first)
 }
 
-/// The same for a time to recover to, which must not be ambiguous.
+/// Like [`parse_time`], for a recovery target time, which must not be ambiguous.
 pub(crate) fn parse_unambiguous_time(text: &str) -> Result<Timestamp, String> {
     period::parse(text, SystemClock.now()).map(|moment| moment.first)
 }
@@ -44,7 +44,7 @@ pub fn parse_host(text: &str) -> Result<String, String> {
     if text.is_empty() || text.len() > HOST_NAME_MAX_BYTES || text.starts_with('.') || !text.chars().all(fits)
     {
         return Err(
-            "a host's name has letters, digits, `.`, `_` and `-`, and does not begin with a dot".into()
+            "a host name may contain only letters, digits, `.`, `_` and `-`, and must not begin with a dot".into()
         );
     }
     Ok(text.to_owned())
@@ -56,13 +56,13 @@ pub fn parse_tag(text: &str) -> Result<String, String> {
         || text.len() > 255
         || text.chars().any(|c| c.is_control() || c.is_whitespace() || c == ',')
     {
-        return Err("a tag is one word, without spaces and commas".into());
+        return Err("a tag must be one word, without spaces or commas".into());
     }
     Ok(text.to_owned())
 }
 
 pub(crate) fn parse_time_zone(text: &str) -> Result<String, String> {
-    let unknown = || format!("no time zone is called {text}; they are named like Europe/Berlin");
+    let unknown = || format!("unknown time zone {text}; expected a name such as Europe/Berlin");
     Zone::parse(text).map(|_| text.to_owned()).ok_or_else(unknown)
 }
 

@@ -224,7 +224,7 @@ pub fn save_damage(context: &Context, indexed: &IndexedRepository, known: &Known
         Err(error) => {
             let why = Failure::of(error.kind(), &error);
             format!(
-                "the damage found cannot be recorded, and backups will rely on damaged packs: {}",
+                "the damage found cannot be recorded, so backups will rely on damaged packs: {}",
                 why.message()
             )
         }

@@ -10,7 +10,7 @@ use engine::sys::error::SysResult;
 use engine::text::style::Style;
 
 pub trait Console: Debug + Sync {
-    /// Shows a line that is no part of the result.
+    /// Shows a line that is not part of the result.
     fn print_message(&self, line: &str);
     /// Where the result goes.
     fn out(&self) -> Box<dyn Write>;

@@ -1,4 +1,4 @@
-//! Remembers on which mounted disk a local repository lies, to distinguish an unmounted disk from a deleted repository.
+//! Remembers which mounted disk contains a local repository, to distinguish an unmounted disk from a deleted repository.
 //!
 //! The disk is found by device numbers, not in the table of mounts: in the sandbox of a systemd unit, the
 //! repository's own directory is a mount.

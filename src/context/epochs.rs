@@ -22,7 +22,7 @@ pub fn lock_epochs(repository: &Repository) -> Result<Option<UnixListener>, Fail
         Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
             let text = "another process on this machine is pruning this repository or removing a key";
             Err(Failure::new(ErrorKind::Busy, text)
-                .hint(format!("try again when it has finished; `ss -xlp | grep {name}` names the process")))
+                .hint(format!("try again when it has finished; `ss -xlp | grep {name}` shows the process")))
         }
         Err(error) => Err(SysError::new("lock", name, error).into()),
     }

@@ -1,4 +1,4 @@
-//! A context without a terminal, whose console has its answers ready and keeps what it is told.
+//! A context without a terminal, whose console returns scripted answers and records all messages.
 //!
 //! Only tests use it. It is always compiled, because some of them are in other crates.
 

@@ -50,7 +50,7 @@ impl<'a> FreshOpener<'a> {
         Ok(Self { keyring: Some(repository.keyring().clone()), ..Self::new(context, choice)? })
     }
 
-    /// The fingerprint that the configuration gives the repository, or that this machine knows it by.
+    /// The repository's fingerprint from the configuration, or else the one pinned on this machine.
     pub fn pin_for(&self, client: &Client) -> Option<String> {
         let known = || LocationPin::of(&self.context.state_dir().ok()?, &client.location()).pinned().ok()?;
         self.choice.fingerprint.clone().or_else(known)

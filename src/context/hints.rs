@@ -51,7 +51,7 @@ use crate::exit::Failure;
 
 /// The next step after a restore has found damage.
 pub const DAMAGE_HINT: &str = "`lifeboat check --read-data` lists everything that is lost, and the next \
-                               backup stores again what still exists; if there is another copy of the \
+                               backup uploads again any data that still exists; if there is another copy of the \
                                repository, restore from that with --repo";
 
 /// Errors that need no hint.
@@ -122,7 +122,7 @@ impl From<&CollectError> for Failure {
         let failure = Failure::of(error.kind(), error).with_remedy(error.remedy());
         match error {
             CollectError::Damaged { .. } if error.remedy() == Remedy::Repair => {
-                failure.add_hint("if the data is gone for good, that step is `lifeboat repair --snapshots`")
+                failure.add_hint("if the data is permanently lost, use `lifeboat repair --snapshots`")
             }
             _ => failure,
         }
@@ -137,16 +137,16 @@ impl From<&OpenError> for Failure {
                 "if the fingerprint matches the one `lifeboat init` showed, pass it to `lifeboat key trust`",
             ),
             OpenError::Config(ConfigError::Fingerprint { .. }) => {
-                failure.hint("compare with what `lifeboat init` showed, and correct the configuration")
+                failure.hint("compare the fingerprint with the one `lifeboat init` showed, and correct the configuration")
             }
             OpenError::Config(error) => failure.location_empty_if(Failure::from(error).is_location_empty),
             OpenError::Store(error) => failure.location_empty_if(Failure::from(error).is_location_empty),
             OpenError::Slot(SlotError::NoIdentity { .. }) => {
-                failure.hint("name a key with --identity, --passphrase-file or LIFEBOAT_PASSPHRASE")
+                failure.hint("specify a key with --identity, --passphrase-file or LIFEBOAT_PASSPHRASE")
             }
             OpenError::Slot(SlotError::NothingOpens { .. }) => failure.hint(
-                "if this key has opened it before, its slot was removed or lost: with a restorer's key, \
-                 `lifeboat check` reports a lost slot, and `lifeboat key add` makes a new one",
+                "if this key has opened the repository before, its slot was removed or lost: with a restorer's key, \
+                 `lifeboat check` reports a lost slot, and `lifeboat key add` creates a new one",
             ),
             _ => failure,
         }
@@ -169,7 +169,7 @@ impl From<&BackupError> for Failure {
             BackupError::Open(error) => error.into(),
             BackupError::Lock(FileLockError::Busy { pid, .. }) => {
                 let who = describe_holder(*pid);
-                Failure::new(ErrorKind::Busy, format!("these sources are being backed up already ({who})"))
+                Failure::new(ErrorKind::Busy, format!("these sources are already being backed up ({who})"))
             }
             BackupError::Empty { .. } => {
                 Failure::of(error.kind(), error).hint("add --allow-empty if that is intended")
@@ -215,12 +215,12 @@ impl From<&PlanError> for Failure {
         let failure = Failure::of(error.kind(), error);
         match error {
             PlanError::Changed { .. } => {
-                failure.hint("build the plan again, or add --accept-changes if you know the reason")
+                failure.hint("rebuild the plan, or add --accept-changes if you know the reason")
             }
             PlanError::Unconfirmed { disk, image } => failure.hint(match image {
                 Some(path) => format!("to allow it, add --confirm {path}, or apply the plan on a terminal"),
                 None => format!(
-                    "look at {disk} with lsblk; if it is the right one, add --confirm with its serial number \
+                    "check {disk} with lsblk; if it is the right disk, add --confirm with its serial number \
                      or device node, or apply the plan on a terminal"
                 ),
             }),
@@ -228,20 +228,20 @@ impl From<&PlanError> for Failure {
                 failure.hint(format!("to allow it, add --confirm {machine}, or run it on a terminal"))
             }
             PlanError::Busy(_) => {
-                failure.hint("wait for the other run; `lifeboat plan show` does not disturb it")
+                failure.hint("wait for the other run; `lifeboat plan show` is safe to run meanwhile")
             }
             PlanError::Restore { source: RestoreError::Refused(refusal), .. } => {
                 failure.hint(refusal.remedy())
             }
             PlanError::Cold { .. } => failure.hint(WARM_UP_HINT_OF_PLAN),
             PlanError::UnsupportedSpeed { .. } => failure.hint("use --warm-up=standard or --warm-up=bulk"),
-            PlanError::NoStep { .. } => failure.hint("`lifeboat plan show` lists them"),
+            PlanError::NoStep { .. } => failure.hint("`lifeboat plan show` lists the steps"),
             PlanError::NoPlan { .. } => {
-                failure.hint("`lifeboat plan build PLANFILE` makes one and prints its id")
+                failure.hint("`lifeboat plan build PLANFILE` builds a plan and prints its id")
             }
-            PlanError::Invalid { .. } => failure.hint("build it again from its plan file"),
+            PlanError::Invalid { .. } => failure.hint("rebuild the plan from its plan file"),
             PlanError::PastRun { .. } | PlanError::Log(_) => {
-                failure.hint("--restart starts again; first check what the earlier run has done")
+                failure.hint("--restart starts over; first check what the earlier run has done")
             }
             _ if error.kind() == ErrorKind::Interrupted && !matches!(error, PlanError::Interrupted) => {
                 failure.hint("run the same command again to continue")
@@ -258,7 +258,7 @@ impl From<&DrillError> for Failure {
             DrillError::Plan(error) => error.into(),
             DrillError::Browse(error) => error.into(),
             DrillError::NoSpace { .. } => Failure::of(error.kind(), error)
-                .hint("name another directory with --dir, or restore a part of the files with --sample 5%"),
+                .hint("specify another directory with --dir, or restore only some files with --sample 5%"),
             error => Failure::of(error.kind(), error),
         }
     }
@@ -271,7 +271,7 @@ impl From<&RescueError> for Failure {
             RescueError::Plan(error) => error.into(),
             RescueError::MissingPrograms { programs } => {
                 let command = install_command(programs).unwrap_or_else(|| "install them".into());
-                Failure::of(error.kind(), error).hint(format!("nothing was changed; first: {command}"))
+                Failure::of(error.kind(), error).hint(format!("nothing was changed; to get the missing programs: {command}"))
             }
             RescueError::Browse(error) => error.into(),
             error => Failure::of(error.kind(), error),
@@ -285,15 +285,15 @@ impl From<&RunbookError> for Failure {
         let failure = Failure::of(error.kind(), error);
         match error {
             RunbookError::NoRunbook { .. } => failure
-                .hint("`lifeboat runbook list` shows what there is, `lifeboat runbook init` writes starters"),
+                .hint("`lifeboat runbook list` lists the runbooks; `lifeboat runbook init` writes starter runbooks"),
             RunbookError::Invalid { name } => {
-                failure.hint(format!("`lifeboat runbook lint {name}` lists them"))
+                failure.hint(format!("`lifeboat runbook lint {name}` lists the errors"))
             }
             RunbookError::NoRun { .. } => {
                 failure.hint("`lifeboat runbook history` lists the runs of this machine")
             }
             RunbookError::AlreadyEnded { run, .. } => {
-                failure.hint(format!("`lifeboat runbook report {run}` shows it"))
+                failure.hint(format!("`lifeboat runbook report {run}` shows the result"))
             }
             RunbookError::Journal(_) if error.kind() == ErrorKind::Damage => failure.hint(
                 "the journal cannot be trusted after that line; compare with the copy in the repository: \
@@ -319,15 +319,15 @@ impl From<&SettingsError> for Failure {
         let shown: Vec<String> =
             mistakes.iter().take(SHOWN).map(|mistake| mistake.render(path, Style::default())).collect();
         let failure = Failure::new(error.kind(), format!("{error}\n{}", shown.concat().trim_end()));
-        if mistakes.len() > SHOWN { failure.hint("lifeboat config check lists them all") } else { failure }
+        if mistakes.len() > SHOWN { failure.hint("lifeboat config check lists all errors") } else { failure }
     }
 }
 
 /// The hint for a restore that needs packs in cold storage.
-const WARM_UP_HINT: &str = "--plan lists them; --warm-up requests them from cold storage (for a fee), waits, \
+const WARM_UP_HINT: &str = "--plan lists the packs; --warm-up requests them from cold storage (for a fee), waits, \
      and restores: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest";
 
 /// The hint for `plan apply`.
-const WARM_UP_HINT_OF_PLAN: &str = "`plan show` lists them; --warm-up requests them from cold storage (for a \
+const WARM_UP_HINT_OF_PLAN: &str = "`plan show` lists the packs; --warm-up requests them from cold storage (for a \
      fee), waits, and continues: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest. Nothing \
-     is requested twice: simply repeat the command";
+     is requested twice, so it is safe to repeat the command";

@@ -1,4 +1,4 @@
-//! The key that `host add` makes for a host.
+//! The key that `host add` generates for a host.
 //!
 //! It stays in the state directory, so that a second run writes the same file. An attacker who steals this machine
 //! gains nothing from it: the command needs a restorer's key, which can create any other key.
@@ -17,7 +17,7 @@ use crate::join_file::JoinFile;
 
 const KEY_MAX_BYTES: u64 = 4096;
 
-/// The key that was made for the host before, unless it has been removed since; or else a new one.
+/// Returns the key generated for the host earlier, or a new key if there is none or it has been removed.
 pub fn identity(
     adds_another: bool,
     earlier: Option<&JoinFile>,
@@ -37,9 +37,9 @@ pub fn identity(
     }
     let members = hosts::overview(repository, new.created)?.members;
     if !adds_another && members.iter().any(|one| one.host == new.host && one.key_since.is_some()) {
-        let text = format!("{} already has a key, which was made elsewhere or for another group", new.host);
+        let text = format!("{} already has a key, which was created elsewhere or for another group", new.host);
         return Err(Failure::usage(text)
-            .hint("--another-key adds a second one; `lifeboat key remove` takes the first away"));
+            .hint("--another-key adds a second key; `lifeboat key remove` removes the first"));
     }
     let identity = Identity::generate();
     create_private_dir(&directory)?;

@@ -29,7 +29,7 @@ pub struct JoinFile {
     replicas: Vec<JoinReplica>,
     #[serde(default)]
     write_quorum: Option<usize>,
-    /// The writer's age identity; `None` if the host has made its key itself.
+    /// The writer's age identity; `None` if the host generated its own key.
     #[serde(default)]
     identity: Option<String>,
 }
@@ -77,8 +77,8 @@ impl JoinFile {
         };
         // The parser's message is left out: it could quote the key.
         serde_json::from_str(&text).ok().filter(is_valid).ok_or_else(|| {
-            Failure::usage(format!("{} is not a file for joining, or is damaged", escape::path(path)))
-                .hint("`lifeboat host add NAME` on the machine that maintains the repository writes one")
+            Failure::usage(format!("{} is not a join file, or is damaged", escape::path(path)))
+                .hint("to create one, run `lifeboat host add NAME` on the machine that maintains the repository")
         })
     }
 

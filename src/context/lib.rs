@@ -1,5 +1,5 @@
 //! The `Context` of an operation: its flags, merged with the environment and the configuration; a clock; and a `console`.
-//! The modules of this crate are no interface: any release may change them.
+//! The modules of this crate are not a stable API: any release may change them.
 //!
 //! The modules open repositories and choose snapshots with it. A `Failure` is an error with the next step to take.
 //!
@@ -84,7 +84,7 @@ pub struct Context {
     pub listener: SharedMonitor,
     /// True if the repository lacks snapshots that this machine made, and the loss has not been acknowledged.
     pub has_lost_snapshots: Cell<bool>,
-    /// True if the command was told to trust the snapshots of removed keys.
+    /// True if the command was asked to trust the snapshots of removed keys.
     pub trusts_removed_keys: Cell<bool>,
     /// True if the command lists the damage that it finds, so that separate warnings are unnecessary.
     pub lists_damage: Cell<bool>,
@@ -248,7 +248,7 @@ impl Context {
             Failure::usage(format!(
                 "neither {variable} nor HOME is set: there is no directory for local files"
             ))
-            .hint(format!("set {variable}, or put {unit}=lifeboat into the service's unit"))
+            .hint(format!("set {variable}, or add {unit}=lifeboat to the service's unit"))
         })
     }
 
@@ -291,7 +291,7 @@ impl Context {
         {
             let (requested, peak) = (format::size(requested), format::size(peak));
             self.output
-                .warning(&format!("the memory limit of {requested} could not be kept: this run took {peak}"));
+                .warning(&format!("the memory limit of {requested} was exceeded: this run used {peak}"));
         }
     }
 
@@ -442,7 +442,7 @@ mod tests {
         assert_eq!(failure.kind(), ErrorKind::Usage);
         let text = failure.to_text();
         assert!(
-            text.contains("has 4 mistakes") && text.contains("toml:3:1:") && !text.contains("toml:4:1:"),
+            text.contains("has 4 errors") && text.contains("toml:3:1:") && !text.contains("toml:4:1:"),
             "{text}"
         );
     }

@@ -22,12 +22,12 @@ pub fn open_stores(context: &Context, choice: &RepositoryChoice) -> Result<Vec<L
     let client = opening::store(context, choice, ExpectedContents::Anything)?;
     let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
     for (member, why) in members.filter_map(|member| Some((member, member.last_error()?))) {
-        context.output.warning(&format!("replica {} is left out: {why}", member.spec.name));
+        context.output.warning(&format!("skipping replica {}: {why}", member.spec.name));
     }
     Ok(LockStore::all(&client, context.interrupt_flag())?)
 }
 
-/// The ages up to which locks are renewed; `typed` is that of `--window`.
+/// The ages up to which locks are renewed; `typed` is the value of `--window`.
 pub fn ages(typed: Option<Duration>, choice: &RepositoryChoice, places: &[LockStore]) -> LockAges {
     LockWindows { snapshots: typed.or(choice.lock_windows.snapshots), ..choice.lock_windows }.resolve(places)
 }
@@ -49,7 +49,7 @@ pub fn renew(context: &Context, repository: &Repository, windows: LockWindows) -
     {
         report_failures(context, &unlocked.store, &unlocked.objects);
         if !unlocked.is_for_old_policy() {
-            let text = format!("not all in {} is locked: see `lifeboat lock audit`", unlocked.store);
+            let text = format!("not all objects in {} are locked: see `lifeboat lock audit`", unlocked.store);
             context.report_skipped(&SkipWarning { text, kind: ErrorKind::Objective });
         }
     }
@@ -66,8 +66,8 @@ pub fn report_deleted_wal(context: &Context, repository: &Repository, systems: B
             Ok(None) => {}
             Ok(Some(name)) => {
                 let text = format!(
-                    "the WAL of the cluster {system} went on to the WAL segment {name}, but its end was deleted: the \
-                     newest transactions are missing; `lifeboat recover` brings them back"
+                    "the WAL of the cluster {system} continued up to WAL segment {name}, but its end was deleted: the \
+                     newest transactions are missing; `lifeboat recover` restores them"
                 );
                 context.report_skipped(&SkipWarning { text, kind: ErrorKind::Partial });
             }
@@ -80,7 +80,7 @@ pub fn report_deleted_wal(context: &Context, repository: &Repository, systems: B
 /// The error for a lock command when no store has a lock policy.
 pub fn no_policy() -> Failure {
     Failure::usage("no store of this repository locks its objects").hint(
-        "put lock = \"governance\" or \"compliance\" into [repository.NAME.s3], or ?lock=… into the URL; \
+        "set lock = \"governance\" or \"compliance\" in [repository.NAME.s3], or add ?lock=… to the URL; \
          `lifeboat store probe` shows whether the bucket supports it",
     )
 }
@@ -91,15 +91,15 @@ pub fn report_failures(context: &Context, store: &str, failures: &[ObjectFailure
     let (forbidden, failures): (Vec<_>, Vec<_>) = failures.iter().partition(|one| one.is_forbidden);
     if !forbidden.is_empty() {
         context.output.warning(&format!(
-            "the policy of {store} allows no locks on epoch records, decisions and notes about hosts; print it \
-             again with `lifeboat store policy`"
+            "the policy of {store} does not allow locks on epoch records, decisions and host notes; regenerate \
+             it with `lifeboat store policy`"
         ));
     }
     for failure in failures.iter().take(SHOWN) {
-        context.output.warning(&format!("{} is not locked as it should be: {}", failure.key, failure.why));
+        context.output.warning(&format!("{} is not locked as required: {}", failure.key, failure.why));
     }
     if let Some(more) = failures.len().checked_sub(SHOWN).filter(|more| *more > 0) {
         let more = format::counted(more as u64, "more object", "more objects");
-        context.output.warning(&format!("{more} in {store} not locked as they should be"));
+        context.output.warning(&format!("{more} in {store} not locked as required"));
     }
 }

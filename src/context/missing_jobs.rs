@@ -33,7 +33,7 @@ pub fn find_missing(
     let mut missing = Vec::new();
     for (own, text) in texts.iter().filter(|(own, _)| publisher.is_none_or(|wanted| wanted == *own)) {
         let Ok(settings) = check(text) else {
-            warn(context, own, "this version cannot read it");
+            warn(context, own, "this version cannot read its configuration");
             continue;
         };
         for (job, settings) in &settings.job {
@@ -47,7 +47,7 @@ pub fn find_missing(
             if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
                 let (why, problem) = match &settings.repository {
                     Some(other) => (
-                        format!("no backup is here; its configuration sends it to {other}"),
+                        format!("no backup in this repository; the job is configured to back up to {other}"),
                         FindingCause::Other,
                     ),
                     None => (NO_BACKUP.to_owned(), FindingCause::NoBackup),

@@ -1,4 +1,4 @@
-//! The passphrase, recipients and label of a key that is about to be made.
+//! The passphrase, recipients and label of a key that is about to be created.
 
 use std::path::{Path, PathBuf};
 
@@ -17,7 +17,7 @@ const RECIPIENTS_MAX_BYTES: u64 = 1 << 20;
 /// The source of a new passphrase.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct NewPassphraseArgs {
-    /// Ask for the new passphrase on the terminal
+    /// Prompt for the new passphrase on the terminal
     #[arg(long, conflicts_with_all = ["new_passphrase_file", "new_passphrase_command"])]
     pub new_passphrase: bool,
 
@@ -80,7 +80,7 @@ pub fn slot_label(given: Option<&str>, fallback: &str) -> Result<String, Failure
     match given {
         Some(label) if is_label(label) => Ok(label.to_owned()),
         Some(label) => Err(Failure::usage(format!(
-            "{label:?} cannot be a label: it takes up to 64 letters, digits and . _ @ + -"
+            "{label:?} is not a valid label: use up to 64 letters, digits and . _ @ + -"
         ))),
         None => {
             let sanitize = |c: char| if c.is_ascii_alphanumeric() || "._@+-".contains(c) { c } else { '-' };

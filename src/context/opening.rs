@@ -123,19 +123,20 @@ fn was_used(paths: &LocalPaths, location: &str) -> bool {
 
 /// The error for a repository that has disappeared, most likely because its disk is not mounted.
 fn missing_repository_error(context: &Context, location: &str) -> Failure {
-    let what = format!("there is no repository at {location}, where this machine has used one");
+    let what = format!("there is no repository at {location}, although this machine has used one there");
     if Scheme::of(location).is_bucket() {
         return Failure::new(ErrorKind::NoRepository, what)
-            .hint("put back a copy; if it is gone for good, `lifeboat init` makes a new one");
+            .hint("restore the repository from a copy; if it is permanently lost, `lifeboat init` creates a new one");
     }
     let what = format!("{what}: is its disk mounted?");
     let add = rotation::add_command(context, location);
     Failure::new(ErrorKind::NoRepository, what).hint(match store::directory_of(location) {
-        Some(dir) if disks::is_disk_unmounted(context, &dir) => "nothing is mounted there now; mount it, and run this again".into(),
+        Some(dir) if disks::is_disk_unmounted(context, &dir) => "nothing is mounted there now; mount the disk, and run this again".into(),
         _ if Scheme::of(location).has_policy() => {
-            "mount it, or put back a copy; if it is gone for good, `lifeboat init` makes a new one".into()
+            "mount the disk, or restore a copy; if the repository is permanently lost, `lifeboat init` creates a new one".into()
         }
-        _ => format!("mount it, or put back a copy; if this is a new disk, which replaces the old one or takes turns with it: `{add}`"),
+        _ => format!("mount the disk, or restore a copy; if this is a new disk that replaces the old one or rotates with it, \
+                      run `{add}`"),
     })
 }
 
@@ -181,7 +182,7 @@ impl Credentials {
             let contents = Zeroizing::new(read_bounded(path, IDENTITY_MAX_BYTES).map_err(|error| {
                 Failure::of(ErrorKind::Key, &error)
                     .context("the identity file")
-                    .hint("give an existing identity file, or a passphrase with --passphrase-file FILE")
+                    .hint("specify an existing identity file, or a passphrase with --passphrase-file FILE")
             })?);
             credentials.add_file(&contents, &escape::path(path))?;
         }
@@ -226,10 +227,10 @@ pub fn read_passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> 
         return source.read(&prompt);
     }
     let lost: Vec<String> = choice.missing_keys.iter().map(escape::path).collect();
-    let lost = format!("the configuration names a key that is not on this machine: {}", lost.join(", "));
+    let lost = format!("the configuration refers to a key that is not on this machine: {}", lost.join(", "));
     source.read(&format!("lifeboat: {lost}\n{prompt}")).map_err(|failure| match failure.kind() {
         ErrorKind::Key => failure.context(&lost).hint(
-            "give another key with --identity FILE or LIFEBOAT_IDENTITY_FILE, or a passphrase with \
+            "specify another key with --identity FILE or LIFEBOAT_IDENTITY_FILE, or a passphrase with \
              --passphrase-file FILE or LIFEBOAT_PASSPHRASE_FILE",
         ),
         _ => failure,
@@ -294,7 +295,7 @@ pub fn refuse_single_replica(
     Err(Failure::usage(text).hint(format!("use --repo {name}")))
 }
 
-/// True if the record of a snapshot is gone, and the loss has not been accepted.
+/// True if the record of a snapshot is missing, and the loss has not been accepted.
 pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
     Ok(warn_of_losses(context, &snapshot_statuses(context, repository)?))
 }
@@ -318,7 +319,7 @@ pub fn warn_if_lost(context: &Context, is_lost: bool) -> bool {
     if is_lost {
         context
             .output
-            .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` says more");
+            .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` shows details");
     }
     is_lost
 }
@@ -421,7 +422,7 @@ pub(crate) fn without_config(
         (ErrorKind::NoRepository, Some(time)) => {
             let (place, time) = (client.location(), format::rfc3339(time));
             Failure::new(ErrorKind::NoRepository, format!("there was no repository at {place} at {time} yet"))
-                .hint("name a later time; times without a zone are those of this machine")
+                .hint("specify a later time; times without a zone use this machine's time zone")
         }
         // The repository was used before, so suggest mounting its disk rather than creating a new one.
         (ErrorKind::NoRepository, None)
@@ -440,7 +441,7 @@ pub(crate) fn without_config(
     let Some(export) = credentials.exports.first() else { return Err(failure) };
     let (config, keyring) = export.rebuild_config(context.clock.now())?;
     if !copies::key_matches_repository(&client, &keyring)? {
-        let text = format!("the exported key belongs to another repository than {}", client.location());
+        let text = format!("the exported key belongs to another repository, not to {}", client.location());
         return Err(if error.kind() == ErrorKind::Damage {
             Failure::new(ErrorKind::Key, text)
         } else {
@@ -471,12 +472,12 @@ fn warn_of_rollback(context: &Context, repository: &Repository) {
     let is_disk =
         repository.client().store().replicas().is_none() && Scheme::of(&location) == Scheme::Directory;
     let copy = if is_disk {
-        "; for a copy that takes turns with its original, see lifeboat-rotating-disks(7)"
+        "; if you rotate a copy with its original, see lifeboat-rotating-disks(7)"
     } else {
         ""
     };
     context.output.warning(&format!(
-        "the repository has lost {first}, which this machine made; somebody may have replaced it with an \
+        "the repository has lost {first}, which this machine made; somebody may have rolled the repository back to an \
          older state{copy}; if it was removed on purpose, run `lifeboat check {}`",
         options.join(" ")
     ));

@@ -65,7 +65,7 @@ impl Operator for ConsoleOperator {
                 }
             }
             PlanStepOutcome::Waiting(why) => {
-                self.output.warn(&format!("{id} needs a person: {}", escape::text(why)))
+                self.output.warn(&format!("{id} needs manual action: {}", escape::text(why)))
             }
             PlanStepOutcome::Skipped(why) => {
                 self.output.note(&format!("skip   {id}  {}", escape::text(&why.to_string())))
@@ -85,7 +85,7 @@ impl Operator for ConsoleOperator {
             disk.contents.join(", ")
         };
         let prompt = format!(
-            "\n{}, {}\n  holds {}\nEverything on it will be overwritten. Type its name ({}) to confirm: ",
+            "\n{}, {}\n  contains {}\nEverything on it will be overwritten. Type its name ({}) to confirm: ",
             escape::text(&disk.describe()),
             format::size(disk.size_bytes),
             escape::text(&holds),

@@ -128,13 +128,13 @@ impl Monitor for WarningFilter {
                 "cache",
                 format!(
                     "{why}; the index is kept in memory (about 60 bytes a chunk) and fetched again next \
-                     time; name another place with --cache-dir"
+                     time; specify another directory with --cache-dir"
                 ),
             ),
             MonitorEvent::Unusable(LocalDir::State, why) => (
                 "state",
                 format!(
-                    "{why}; until that works, each backup reads all files; name another place with \
+                    "{why}; until this is fixed, each backup reads all files; specify another directory with \
                      --state-dir"
                 ),
             ),

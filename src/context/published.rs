@@ -79,7 +79,7 @@ impl SiteFiles {
         for (name, text) in runbooks {
             if lint::has_errors(&lint::lint(&name, &text, &known).1) {
                 left_out
-                    .push(format!("runbook {name} has mistakes; `lifeboat runbook lint {name}` lists them"));
+                    .push(format!("runbook {name} has errors; `lifeboat runbook lint {name}` lists them"));
             } else {
                 texts.insert(name, text);
             }

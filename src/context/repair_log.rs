@@ -49,7 +49,7 @@ pub(crate) fn observer(context: &Context, choice: &RepositoryChoice) -> RepairOb
     RepairObserver(Arc::new(move |incident| match incident {
         RepairEvent::Unprotected(error) => {
             output.warning(&format!(
-                "some data is stored without parity or a spare: {}",
+                "some data is stored without parity or a redundant copy: {}",
                 describe_sidecar_error(error)
             ));
         }
@@ -60,14 +60,14 @@ pub(crate) fn observer(context: &Context, choice: &RepositoryChoice) -> RepairOb
             // The replicas give their own warning.
             if *count <= NAMED_MAX && matches!(incident, RepairEvent::Repaired(_)) {
                 output.warning(&format!(
-                    "{key} is damaged or missing, and was mended in memory; the disk of {title} may be \
+                    "{key} is damaged or missing, and was repaired in memory; the disk of {title} may be \
                      failing: run `lifeboat repair`"
                 ));
             }
             if let Some(state) = &state {
                 let mut record = StoredRepairLog::load(state, title.clone(), disk_key(state, &url));
                 record.wear.record_damaged(key.as_str(), SystemClock.now());
-                warnings::record(record.save(state), "`status` does not know of the damage that was mended");
+                warnings::record(record.save(state), "`status` will not show the damage that was repaired");
             }
         }
     }))
@@ -79,7 +79,7 @@ pub fn describe_sidecar_error(error: &StoreError) -> String {
         StoreError::Denied { location, .. } if Scheme::of(location).has_policy() => {
             format!("{location} refuses {}; {}", sidecar::PREFIX, sidecar::REFUSAL_HINT)
         }
-        error => format!("{}; once that is put right, `lifeboat repair` adds them", chain(error)),
+        error => format!("{}; once that is fixed, `lifeboat repair` adds the missing sidecars", chain(error)),
     }
 }
 

@@ -26,7 +26,7 @@ pub fn with_short_timeout(choice: &RepositoryChoice) -> RepositoryChoice {
 
 pub fn no_replicas() -> Failure {
     Failure::usage("this repository has one store, and no replicas")
-        .hint("name further stores in the configuration: [[repository.NAME.replica]] with name and url")
+        .hint("add more stores to the configuration: [[repository.NAME.replica]] with name and url")
 }
 
 /// Makes every listing depend on all required replicas, and fails if one is already known to be unreachable. That is
@@ -63,7 +63,7 @@ pub fn warn(context: &Context, client: &Client, state: Option<&ReplicaSetState>)
     }
     if state.thin_snapshots > 0 {
         context.output.warn(&format!(
-            "warning: {} on fewer than {} replicas; `lifeboat replica status` names them",
+            "warning: {} on fewer than {} replicas; `lifeboat replica status` lists them",
             format::counted(state.thin_snapshots, "snapshot is", "snapshots are"),
             state.write_quorum,
         ));
@@ -82,7 +82,7 @@ pub fn warn_of_gaps(context: &Context, client: &Client) {
         context.output.warning(&format!("replica {} is unreachable{error}{queued}{gap}", replica.name));
     }
     if lost.is_empty() && !gap.is_empty() {
-        context.output.warn("warning: too few replicas answered in time; newer snapshots may be missing");
+        context.output.warn("warning: too few replicas responded in time; newer snapshots may be missing");
     }
 }
 

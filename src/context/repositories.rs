@@ -44,8 +44,8 @@ impl Context {
         let entry = name.map_or_else(only, |name| settings.repository.get_key_value(name));
         match entry {
             Some((name, repository)) => Ok(self.choice(name, repository)),
-            None if settings.repository.is_empty() => Err(Failure::usage("no repository is named").hint(
-                "name one with --repo DIR or LIFEBOAT_REPO, or put a [repository.NAME] into lifeboat.toml",
+            None if settings.repository.is_empty() => Err(Failure::usage("no repository specified").hint(
+                "specify one with --repo DIR or LIFEBOAT_REPO, or add a [repository.NAME] to lifeboat.toml",
             )),
             None => {
                 let names: Vec<&str> = settings.repository.keys().map(String::as_str).collect();
@@ -117,7 +117,7 @@ impl Context {
             .find(|(_, one)| one.replica.is_empty() && location::is_same(&one.url, url))
     }
 
-    /// The key file that `setup` has made for the repository at `url`, which then has no passphrase to ask for. The key
+    /// The key file that `setup` generated for the repository at `url`, which then has no passphrase to ask for. The key
     /// of a host that has joined a fleet does not count: it has few permissions, and must not gain more.
     pub fn setup_key_file(&self, url: &str) -> Option<&Path> {
         let file = self.configured_at(url)?.1.identity_file.first()?;

@@ -42,8 +42,8 @@ pub fn find(request: &ResticSourceOptions, context: &Context) -> Result<(String,
                 text.trim_matches(text_decode::is_blank).to_owned()
             }
             (None, None) => {
-                return Err(Failure::usage("restic's repository is not named")
-                    .hint("name it, or set RESTIC_REPOSITORY"));
+                return Err(Failure::usage("no restic repository specified")
+                    .hint("specify its address, or set RESTIC_REPOSITORY"));
             }
         };
     let url = context.address(&address::translate(&typed));
@@ -66,7 +66,7 @@ fn find_at(url: &str, context: &Context) -> Result<(String, LockedRestic), Failu
         .map_err(|error| match error {
             StoreError::NoStore { location } => Failure::new(
                 ErrorKind::NoRepository,
-                format!("there is no repository of restic at {location}"),
+                format!("there is no restic repository at {location}"),
             ),
             error => Failure::of(error.kind(), &error).context("restic's repository"),
         })?;
@@ -91,13 +91,13 @@ pub fn password(request: &ResticSourceOptions, context: &Context) -> Result<Zero
         _ => {
             let typed = PassphraseSource::Terminal.read_as("password", "Password of restic's repository: ");
             let hint =
-                "give restic's password in RESTIC_PASSWORD, or with --password-file or --password-command";
+                "pass restic's password in RESTIC_PASSWORD, or with --password-file or --password-command";
             typed.map_err(|failure| failure.hint(hint))?.expose().into()
         }
     }))
 }
 
-/// restic takes the whole file, without the blanks around it.
+/// restic uses the whole file, with surrounding whitespace removed.
 fn password_in(file: &Path) -> Result<Vec<u8>, Failure> {
     let read = read_bounded(file, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Key, &error))?;
     let read = Zeroizing::new(read);

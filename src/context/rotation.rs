@@ -202,7 +202,7 @@ pub fn record_check(context: &Context, disk: (&Client, &Config), is_damaged: boo
     });
 }
 
-/// The label of the replica in `dir`, which gets one with `name` if it has none.
+/// Returns the label of the replica in `dir`, creating one with `name` if there is none.
 fn label_in(dir: &Path, name: String) -> Option<DiskLabel> {
     let file = dir.join(RESERVED_SEGMENT).join(LABEL);
     if !file.exists() {
@@ -237,7 +237,7 @@ pub(crate) fn sync_keys_to_disk(context: &Context, choice: &RepositoryChoice, cl
         && DiskKeyCache::load(&LocationPin::of(&paths.state, &client.location())).belongs_to(&config)
         && let Err(failure) = exchange_keys(context, (client, &config))
     {
-        context.listener.warn(&format!("this disk keeps its older keys: {}", failure.message()));
+        context.listener.warn(&format!("cannot update the keys on this disk: {}", failure.message()));
     }
 }
 
@@ -254,7 +254,7 @@ fn exchange_keys(context: &Context, (client, config): (&Client, &Config)) -> Res
     Ok(carried)
 }
 
-/// Like `exchange_keys`, and does the same for the keys that were revoked. Only a restorer's key carries any.
+/// Like `exchange_keys`, and also copies key revocations. Does nothing without a restorer's key.
 pub fn carry_keys(context: &Context, repository: &Repository) -> Result<(), Failure> {
     let (client, config, keyring) = (repository.client(), repository.config(), repository.keyring());
     if !may_rotate(client) || Scheme::of(&client.location()).has_policy() || keyring.role() < Role::Restorer {
@@ -289,7 +289,7 @@ pub fn keys_changed(context: &Context, repository: &Repository) {
             Vec::from_iter(load(context, &location).disconnected().map(|disk| disk.name.clone())).join(", ");
         if !names.is_empty() {
             context.output.warning(&format!(
-                "until its next turn, a disk that is away ({names}) opens only with the earlier keys: keep the earlier kit \
+                "until it is next used, a disconnected disk ({names}) opens only with the old keys: keep the old kit \
                  and passphrase until then"
             ));
         }
@@ -305,9 +305,9 @@ pub(crate) fn check_connected_disk(
     let rotation = update_disk(context, (client, config), |_| ());
     let Some(here) = rotation.disks.last() else { return Ok(()) };
     if here.is_removed && is_backup {
-        let text = format!("{} holds {}, which `disk remove` has given up", client.location(), here.name);
+        let text = format!("the disk at {} is {}, which was removed with `disk remove`", client.location(), here.name);
         let hint = format!(
-            "connect another disk, or take this one back: `{}`",
+            "connect another disk, or add this one again: `{}`",
             add_command(context, &client.location())
         );
         return Err(Failure::new(ErrorKind::NoRepository, text).hint(hint));
@@ -319,7 +319,7 @@ pub(crate) fn check_connected_disk(
         let time = format::timestamp(*time);
         context
             .listener
-            .warn(&format!("this is {}; the newest backups, until {time}, are on {name}", here.name));
+            .warn(&format!("the connected disk is {}; the newest backups, up to {time}, are on {name}", here.name));
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ use crate::{Context, RepositoryChoice};
 pub struct TrustedArg {
     /// Trust snapshots whose key has been removed from the repository
     ///
-    /// Without this, their devices, setuid and setgid bits and file capabilities are left out, and their
+    /// Without this, their devices, setuid and setgid bits and file capabilities are not restored, and their
     /// dumps, accounts, packages and services are refused: these can run programs on this machine.
     #[arg(long)]
     pub trusted: bool,

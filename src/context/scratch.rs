@@ -30,7 +30,7 @@ impl ScratchDir {
         });
         let made = DirBuilder::new().mode(0o700).create(&path).and_then(|()| fs::canonicalize(&path));
         let path = made.map_err(|error| {
-            let text = format!("cannot make the directory {}: {error}", escape::path(&path));
+            let text = format!("cannot create the directory {}: {error}", escape::path(&path));
             Failure::new(ErrorKind::Failed, text)
         })?;
         Ok(Self { path, keep: false })
@@ -42,7 +42,7 @@ impl Drop for ScratchDir {
         if !self.keep {
             // It may hold restored files, or the passphrase of a kit.
             let removed = remove(&self.path);
-            warnings::record(removed, "remove that temporary directory yourself");
+            warnings::record(removed, "remove that temporary directory manually");
         }
     }
 }

@@ -52,7 +52,7 @@ pub struct OtherKeys {
     #[arg(long, value_name = "FILE", conflicts_with = "other_passphrase_command")]
     pub other_passphrase_file: Option<PathBuf>,
 
-    /// Take the other repository's passphrase from the first line a command prints
+    /// Read the other repository's passphrase from the first line a command prints
     #[arg(long, value_name = "COMMAND")]
     pub other_passphrase_command: Option<String>,
 }
@@ -124,7 +124,7 @@ pub fn ask_new(prompt: &str) -> Result<SecretText, Failure> {
         }
         prompt = format!("The passphrases do not match. {prompt}");
     }
-    Err(Failure::new(ErrorKind::Key, "the two passphrases are not the same"))
+    Err(Failure::new(ErrorKind::Key, "the two passphrases do not match"))
 }
 
 /// Reads a secret from the first line of a file; `kind` names the secret in messages.
@@ -145,7 +145,7 @@ pub fn read_variable(name: &str) -> Result<SecretText, Failure> {
 fn read_command(command: &str, kind: &str) -> Result<SecretText, Failure> {
     let fail = |why: String| {
         Failure::new(ErrorKind::Key, format!("the {kind} command `{command}` {why}"))
-            .hint(format!("its own messages are above; it must print the {kind} and succeed"))
+            .hint(format!("see the command's error output above; it must print the {kind} and exit with status 0"))
     };
     let mut child = Command::new("sh")
         .args(["-c", command])
@@ -195,9 +195,9 @@ pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure
 /// encrypted with them.
 fn suspicious_content(secret: &SecretText) -> Option<&'static str> {
     if secret.expose().contains('\0') {
-        return Some("looks like UTF-16 or UTF-32; save it as UTF-8, unless it has always been like this");
+        return Some("looks like UTF-16 or UTF-32; save it as UTF-8, unless it has always been in this encoding");
     }
-    secret.trimmed().map(|_| "has spaces around the secret; remove them, unless they belong to it")
+    secret.trimmed().map(|_| "has spaces around the secret; remove them, unless they are part of it")
 }
 
 /// Asks at the terminal, even if standard input and output are redirected.
@@ -205,7 +205,7 @@ fn ask(prompt: &str) -> Result<SecretText, Failure> {
     let passphrase = terminal::read_passphrase(prompt).map_err(|error| match error.kind() {
         ErrorKind::Interrupted => Failure::new(ErrorKind::Interrupted, "interrupted"),
         _ => Failure::of(ErrorKind::Key, &error).context("a passphrase is needed").hint(
-            "give it with --passphrase-file, --passphrase-command, --passphrase-fd or LIFEBOAT_PASSPHRASE",
+            "pass it with --passphrase-file, --passphrase-command, --passphrase-fd or LIFEBOAT_PASSPHRASE",
         ),
     })?;
     if passphrase.expose().is_empty() {

@@ -37,7 +37,7 @@ use crate::exit::Failure;
 const SEARCHED_MAX: usize = 50;
 const SERIES_LISTED_MAX: usize = 10;
 
-/// Options that limit which snapshots a name can mean; all given kinds must match.
+/// Options that filter snapshots; a snapshot must match every kind of option given.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Which snapshots")]
 pub struct FilterArgs {
@@ -113,8 +113,8 @@ pub fn choose_for(
     Ok(chosen)
 }
 
-/// `chosen`, unless it lacks `path` and another job of its host has that. Users know the file that they want, but not
-/// which job backs it up.
+/// Returns `chosen`, or a snapshot of another job of its host if only that contains `path`. Users know which file they
+/// want, but not which job backs it up.
 fn fall_back_to_other_job(
     context: &Context,
     reading: &BrowseContext<'_>,
@@ -195,7 +195,7 @@ pub fn choose_dump(
             return failure;
         };
         let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
-        failure.add_hint(&format!("the host {host} has such a snapshot, {id}: name that host to use it"))
+        failure.add_hint(&format!("the host {host} has such a snapshot, {id}: specify that host to use it"))
     };
     let chosen = print_notes(context, chosen.map_err(elsewhere)?);
     let has = |one: &Snapshot, name: &str| {
@@ -263,7 +263,7 @@ pub fn select(
     Ok(snapshot_list)
 }
 
-/// Those of `options` that were given, each after a space, with the time that it resolved to.
+/// Formats the given `options` with their resolved times, each preceded by a space.
 pub fn time_options(options: [(&str, Option<Timestamp>); 2]) -> String {
     options
         .into_iter()
@@ -341,7 +341,7 @@ fn host_in(name: &str) -> &str {
     name.split(['/', '[']).next().unwrap_or(name)
 }
 
-/// Lets the jobs of a renamed host count for its new name, unless the old one is among the `names` that were typed.
+/// Attributes the jobs of a renamed host to its new name, unless `names` contains the old name.
 pub fn follow_renames(
     context: &Context,
     repository: &Repository,
@@ -352,7 +352,7 @@ pub fn follow_renames(
         let is_named = names.iter().any(|name| host_in(name) == old);
         if is_named {
             let (old, new) = (escape::text(old), escape::text(new));
-            context.output.warning(&format!("{old} was renamed: its later snapshots are those of {new}"));
+            context.output.warning(&format!("{old} was renamed: its later snapshots are listed under {new}"));
         }
         !is_named
     };
@@ -361,7 +361,7 @@ pub fn follow_renames(
     // Only a warning: hosts must remain restorable under their old names.
     if let Err(error) = info::annotate_renames(repository, &mut snapshot_list.snapshots, &revoked, is_wanted)
     {
-        context.output.warning(&format!("renamed hosts are not known: {}", Failure::from(error).message()));
+        context.output.warning(&format!("cannot determine which hosts were renamed: {}", Failure::from(error).message()));
     }
 }
 
@@ -407,7 +407,7 @@ pub fn warn_of_other_host(
     if let Some((_, instead)) = jobs.iter().filter_map(of_job).max() {
         let command = command_with_snapshot(&name.to_string(), &instead);
         context.output.warning(&format!(
-            "{name} is a snapshot of {}; for that of this machine: {command}",
+            "{name} is a snapshot of {}; for the snapshot of this machine: {command}",
             chosen.host
         ));
     }

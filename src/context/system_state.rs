@@ -95,7 +95,7 @@ pub fn live(
     let captured = capture(&options, context.interrupt()?, &*progress)?;
     progress.finish();
     if context.interrupt()?.is_set() {
-        Err(Failure::new(ErrorKind::Interrupted, "interrupted while looking at the system"))
+        Err(Failure::new(ErrorKind::Interrupted, "interrupted while capturing the system state"))
     } else {
         Ok(captured)
     }
@@ -106,7 +106,7 @@ fn of_file(path: &Path) -> Result<SystemState, Failure> {
     let inside = path.join(FILE_NAME);
     let path = if path.is_dir() { inside.as_path() } else { path };
     let text = read_text(path, limits::SYSTEM_STATE_MAX_BYTES).map_err(|error| {
-        Failure::of(ErrorKind::Usage, &error).hint("make one with `lifeboat system capture`")
+        Failure::of(ErrorKind::Usage, &error).hint("create one with `lifeboat system capture`")
     })?;
     SystemState::from_json(text.as_bytes(), &escape::path(path)).map_err(Failure::from)
 }
@@ -184,13 +184,13 @@ pub fn write_directory(path: &Path, captured: &mut SystemCapture) -> Result<(), 
     };
     let make = |path: &Path| {
         let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-        made.map_err(|error| failed("make the directory", path, &error))
+        made.map_err(|error| failed("create the directory", path, &error))
     };
     make(path)?;
     let mut entries = fs::read_dir(path).map_err(|error| failed("list", path, &error))?;
     if entries.next().is_some() {
         return Err(Failure::usage(format!("{} is not empty", escape::path(path)))
-            .hint("name a new directory, so that it contains only one capture"));
+            .hint("specify a new directory, so that it contains only one capture"));
     }
     captured.state.files = captured.files.iter().map(|kept| kept.file.clone()).collect();
     for kept in &captured.files {

@@ -43,7 +43,7 @@ pub fn resolve_incomplete(
         let is_safe = is_dry_run || salvager.undelete(better)?;
         let (short, other) = (worse.id.short(), better.id.short());
         if !visibility.is_visible(better) {
-            note(format!("snapshot {other}, whose data is back in whole or in part, is no longer forgotten"));
+            note(format!("snapshot {other}, whose data is fully or partly available again, is no longer forgotten"));
         }
         if is_safe && is_readable && better.tags == worse.tags && !protected.contains_key(&worse.id) {
             if !is_dry_run {

@@ -48,7 +48,7 @@ impl ServerConnection {
         invocation
     }
 
-    /// `invocation` as it is run: in the server's container, if it has one.
+    /// Wraps `invocation` to run in the server's container, if there is one.
     pub(crate) fn wrap_for_container(&self, invocation: Invocation) -> Invocation {
         match &self.container {
             Some(found) => found.exec.invocation(invocation),
@@ -108,7 +108,7 @@ impl DumpSource {
                 }
             }
         }
-        Err(first.unwrap_or_else(|| ContributeError("no program is given".into())))
+        Err(first.unwrap_or_else(|| ContributeError("no program was specified".into())))
     }
 
     /// Starts a program, subject to the dump's time limit.

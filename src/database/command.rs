@@ -30,7 +30,7 @@ impl DumpSource {
         let mut manifest = DumpManifest::of(into);
         let how = self.spec.restore.join(" ");
         manifest.restore.push(if how.is_empty() {
-            format!("{name} is what `{}` printed", self.spec.program.join(" "))
+            format!("{name} is the output of `{}`", self.spec.program.join(" "))
         } else {
             format!("{how} < {name}")
         });
@@ -53,7 +53,7 @@ impl LoadPlanner<'_> {
         }
         if target.path.is_some() && target.program.is_empty() {
             return invalid_request(
-                "--to cannot redirect the program that loads this dump: name another one after `--`",
+                "--to cannot redirect the program that loads this dump: specify another program after `--`",
             );
         }
         let file = self.file("dump")?;
@@ -65,7 +65,7 @@ impl LoadPlanner<'_> {
         };
         if words.is_empty() {
             let name = &self.attachment.name;
-            return invalid_request(format!("no program is known that loads {name}: name one"));
+            return invalid_request(format!("no program is configured to load {name}: specify one"));
         }
         let title = format!("load {} with {}", self.attachment.name, words[0]);
         let mut command = target.script("", &[]);
@@ -93,7 +93,7 @@ impl DatabaseDriver for CommandDriver {
     }
 
     fn properties(&self) -> EngineProperties {
-        // Releases have passed a password to such programs in this variable.
+        // Earlier releases passed a password to such programs in this variable.
         EngineProperties { password_variable: Some("PGPASSWORD"), ..EngineProperties::default() }
     }
 }

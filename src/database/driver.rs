@@ -38,7 +38,7 @@ pub trait DatabaseDriver: Sync {
     fn address_in(&self, _data: &Path) -> Option<io::Result<(Option<PathBuf>, Option<u16>)>> {
         None
     }
-    /// The command that prints the plain answer to `query`, if the engine takes SQL.
+    /// The command that prints the unformatted result of `query`, if the engine takes SQL.
     fn query_command(&self, _query: &SqlQuery<'_>) -> Option<CommandLine> {
         None
     }
@@ -60,9 +60,9 @@ pub struct EngineProperties {
     pub password_variable: Option<&'static str>,
     /// The databases that every server has.
     pub default_databases: &'static [&'static str],
-    /// The one query of a manifest that counts no rows.
+    /// The query for the number of tables, which is the only manifest query that is not a row count.
     pub table_count: &'static str,
-    /// The engine by which a plan names its SQL, and how its client prints "true".
+    /// The SQL dialect as plans name it, and how the client prints "true".
     pub dialect: Option<(DatabaseEngine, &'static str)>,
     /// The state of a database whose load was cut off after its first change, if repeating the load fixes it.
     pub half_loaded: Option<&'static str>,
@@ -104,13 +104,13 @@ pub trait ServerControl {
     fn find(&self, major: Option<u32>) -> Option<Option<String>>;
     /// Prints 1 if the server has `database`.
     fn has_database_command(&self, restore: &LoadPlanner<'_>, database: &str) -> CommandLine;
-    /// Succeeds if the temporary server answers.
+    /// Succeeds if the temporary server responds.
     fn ping(&self, socket: &str, port: &str) -> CommandLine;
     /// The command that starts this machine's server, and the address that the connection error `message` names.
     fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>);
     /// The start command, if the unreachable server in `message` is the packaged one and has no data.
     fn start_if_empty(&self, message: &str) -> Option<String>;
-    /// The last arguments of `ServerDefaults::start`: what a temporary server takes over from the original of `dump`.
+    /// The last arguments of `ServerDefaults::start`: what a temporary server inherits from the server that made `dump`.
     fn settings(&self, _dump: &Attachment) -> Vec<String> {
         Vec::new()
     }
@@ -126,7 +126,7 @@ pub struct ServerDefaults {
     pub unit: &'static str,
     /// The directory with the data of the package's servers.
     pub data_root: &'static str,
-    /// A condition for `awk -F /`, which the path of a user's table meets.
+    /// An `awk -F /` condition that matches the path of a user table.
     pub is_table: &'static str,
     /// The programs that a dump needs, for a message.
     pub programs: &'static str,
@@ -138,13 +138,13 @@ pub struct ServerDefaults {
 
 pub struct ServerLaunch<'a> {
     pub script: &'static str,
-    /// The script's arguments, after those that all have.
+    /// The script's arguments, after the common ones.
     pub arguments: Vec<&'a str>,
     /// The signal that stops the server.
     pub signal: &'static str,
     pub socket: String,
     pub port: Option<&'static str>,
     pub user: &'a str,
-    /// A script that reads the dump of the users to give the superuser its login, and the client for it.
+    /// A script that restores the superuser's login from the dump of users, and the client that it runs.
     pub login: Option<(&'static str, &'static str)>,
 }

@@ -1,5 +1,5 @@
-//! Databases. It dumps them into a snapshot while they are in use, and loads them again.
-//! The modules of this crate are no interface: any release may change them.
+//! Dumps live databases into a snapshot, and loads them again.
+//! The modules of this crate are not a stable API: any release may change them.
 //!
 //! Base backups of PostgreSQL are files, with a recovery of their own: see [`cluster`]. Otherwise, each kind of
 //! database has a function that streams the output of the database's own program, uncompressed so that dumps

@@ -33,7 +33,7 @@ pub fn actions(
     let name = attachment.engine.as_deref().unwrap_or_default();
     let Some(engine) = DatabaseEngine::parse(name) else {
         return invalid_request(format!(
-            "{} is of a kind {name:?} that this version does not know",
+            "{} uses the engine {name:?}, which this version does not support",
             attachment.name
         ));
     };
@@ -44,12 +44,12 @@ pub fn actions(
         LoadPlanner { attachment, manifest, target: &target, engine, default_databases: common, table_count };
     if !target.databases.is_empty() && !abilities.contains(&RestoreCapability::Only) {
         return invalid_request(format!(
-            "a dump of {name} is restored whole: leave out the names of databases"
+            "a dump of {name} can only be restored as a whole: omit the database names"
         ));
     }
     if target.container.is_some() && !engine.loads_by_client() && !target.is_temporary_server {
         return invalid_request(format!(
-            "a dump of {name} is restored as files: name their place on this machine with --to"
+            "a dump of {name} is restored as files: specify their location on this machine with --to"
         ));
     }
     restore.validate_request()?;
@@ -60,9 +60,9 @@ pub fn actions(
 /// A check of whether a server has one database of a dump.
 pub struct PresenceCheck {
     pub database: String,
-    /// Whether every server has this database. It then counts as present only if something was made in it.
+    /// Whether every server has this database. It then counts as present only if something was created in it.
     pub is_default_database: bool,
-    /// Changes nothing. It is "done already" if the server has the database, and fails if none answers.
+    /// Changes nothing. It is "done already" if the server has the database, and fails if no server responds.
     pub action: PlanAction,
 }
 
@@ -121,7 +121,7 @@ pub fn leaves_data_unchanged(task: &LoadTask) -> bool {
     }
 }
 
-/// The database that is restored once `task`, which is that of one of `actions`, is done.
+/// The database whose restore is complete once `task`, one of the tasks in `actions`, is done.
 pub fn completed_database<'t>(task: &'t LoadTask, actions: &[PlanAction]) -> Option<&'t str> {
     let is_placed =
         |name: &String| actions.iter().any(|one| one.task() == Some(&LoadTask::Finalize(name.clone())));
@@ -164,11 +164,11 @@ impl LoadTarget {
         target
     }
 
-    /// Whether `dir`, where the backup found its programs, has those for a load on this machine.
+    /// Whether `dir`, where the backup found its programs, has the programs for a load on this machine.
     fn has_client(&self, dir: &str, engine: DatabaseEngine) -> bool {
         let root = self.chroot.as_deref().unwrap_or_default();
         let EngineProperties { clients, probe: greeting, .. } = engines::properties(engine);
-        // An engine that prefers the machine's own programs still needs these where there are none.
+        // An engine that prefers the machine's own programs falls back to these if the machine has none.
         let usual = greeting.filter(|_| engine.loads_by_client()).map(|it| it.clients).unwrap_or_default();
         clients
             .iter()
@@ -185,7 +185,7 @@ impl LoadPlanner<'_> {
             (
                 target.rename.is_some(),
                 RestoreCapability::Rename,
-                "under another name (--as); --to names another place",
+                "under another name (--as); use --to to restore it elsewhere",
             ),
             (!target.tables.is_empty(), RestoreCapability::Tables, "table by table (--table)"),
             (target.accept, RestoreCapability::Accept, "with errors (--accept)"),
@@ -201,18 +201,18 @@ impl LoadPlanner<'_> {
             ));
         }
         if target.tables.iter().any(String::is_empty) {
-            return invalid_request("the name of a table is empty");
+            return invalid_request("a table name is empty");
         }
         match target.rename.as_deref() {
             Some(name)
                 if name.is_empty() || name.len() > NAME_MAX_BYTES || name.contains(char::is_control) =>
             {
                 invalid_request(format!(
-                    "{name:?} cannot name a database: use 1 to {NAME_MAX_BYTES} bytes of text"
+                    "{name:?} is not a valid database name: use 1 to {NAME_MAX_BYTES} bytes of text"
                 ))
             }
             Some(name) if is_unfinished(name) => invalid_request(format!(
-                "{name:?} is the name of an unfinished load, which backups leave out"
+                "{name:?} is reserved for unfinished loads, which backups skip"
             )),
             _ => Ok(()),
         }

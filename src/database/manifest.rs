@@ -54,7 +54,7 @@ pub struct DatabaseEntry {
 }
 
 impl DatabaseEntry {
-    /// The total row count of all tables, without the answer to the query `table_count`.
+    /// The total row count of all tables, excluding the result of the query `table_count`.
     pub(crate) fn rows(&self, table_count: &str) -> u64 {
         let counts = self.expect.iter().filter(|(query, _)| *query != table_count);
         counts.filter_map(|(_, count)| count.parse().ok()).fold(0, u64::saturating_add)

@@ -6,7 +6,7 @@
 //! position of its snapshot, which is copied to the record. MySQL reveals it only to accounts with global privileges;
 //! others get a dump without it.
 //!
-//! Where the dump program would change values, `exact` reads the rows in its place.
+//! Where the dump program would change values, `exact` reads the rows instead.
 //!
 //! Each database becomes two files, neither of which mentions the database's name: one for its tables, and one for its
 //! stored programs (views, routines, triggers and events). Tables can then be loaded beside the tables they replace;
@@ -98,7 +98,7 @@ struct DumpEnvironment<'a> {
     dump: &'a str,
     client: &'a str,
     version: &'a str,
-    /// Whether there is a binary log whose position this account may take.
+    /// Whether there is a binary log whose position this account may read.
     has_binlog: bool,
     /// Whether the programs are MariaDB's. Debian has no others, whatever the server is.
     has_mariadb_tools: bool,
@@ -150,11 +150,11 @@ impl DumpSource {
         if let Some(option) = obstacle {
             let why = format!("with the option {option}, rows are read by the dump program, which");
             caveats::record(into, sink, &format!("{why} rounds FLOAT to six digits"), &lossy.rounded);
-            let what = format!("{why} changes characters that have no equal in Unicode");
+            let what = format!("{why} changes characters that have no Unicode equivalent");
             caveats::record(into, sink, &what, &lossy.converted);
             if environment.has_vendor_mismatch() && !environment.is_mariadb() {
                 let what = format!(
-                    "{why} is MariaDB's, so MySQL will refuse the rows that have these generated columns"
+                    "{why} is MariaDB's, so MySQL will reject rows with these generated columns"
                 );
                 caveats::record(into, sink, &what, &self.generated_columns(environment.client, schemas)?);
             }
@@ -228,7 +228,7 @@ impl DumpSource {
                 .flat_map(|(name, its)| pick(its).iter().map(move |one| format!("{name}.{one}")))
                 .collect()
         };
-        let what = "these tables show rows that are stored elsewhere, so only their definitions are dumped";
+        let what = "these tables store their rows elsewhere, so only their definitions are dumped";
         caveats::record(into, sink, what, &named(|its| &its.indirect));
         let what = "the history of these tables cannot be loaded, so only their current rows are dumped";
         caveats::record(into, sink, what, &named(|its| &its.lacks_history));
@@ -236,7 +236,7 @@ impl DumpSource {
         hazards::record_ignored(schemas, &all, into);
         into.position = position(&preamble, &split.tail);
         match schemas.iter().find(|schema| !all.contains_key(&schema.name)) {
-            Some(schema) => Err(ContributeError(format!("the dump lacks the database {:?}", schema.name))),
+            Some(schema) => Err(ContributeError(format!("the dump is missing the database {:?}", schema.name))),
             None => Ok(all),
         }
     }
@@ -299,7 +299,7 @@ impl DumpSource {
         into.tool = Some(tool);
         let facts = self.rows(client, "SELECT VERSION(), @@log_bin, @@datadir")?;
         let [version, log, directory] = facts.first().map(Vec::as_slice).unwrap_or_default() else {
-            return Err(ContributeError(format!("unexpected answer from {client}: {facts:?}")));
+            return Err(ContributeError(format!("unexpected output from {client}: {facts:?}")));
         };
         into.version = Some(version.clone());
         into.details.insert("data_directory".into(), directory.trim_end_matches('/').to_owned());
@@ -309,7 +309,7 @@ impl DumpSource {
         self.warn_nontransactional_tables(client, &schemas, sink)?;
         let has_users = self.spec.globals && self.may_read_users(client);
         if self.spec.globals && !has_users {
-            let lacking = ["users and grants (`globals = false` ends this warning)".to_owned()];
+            let lacking = ["users and grants (`globals = false` silences this warning)".to_owned()];
             caveats::record(
                 into,
                 sink,
@@ -322,8 +322,7 @@ impl DumpSource {
             into.details
                 .extend(id.ok().map(|rows| (needed_users::SERVER_ID.to_owned(), rows.concat().concat())));
             self.dump_users(&environment, sink).map_err(|error| {
-                let hint = "dumping users needs an account that may read them; `globals = false` leaves \
-                    them out";
+                let hint = "dumping users needs an account that can read them; set `globals = false` to skip them";
                 ContributeError(format!("{error} ({hint})"))
             })?;
         }

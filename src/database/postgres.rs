@@ -137,11 +137,11 @@ impl DumpSource {
         let answer = asked.map_err(|error| self.with_hint(error))?;
         session.close()?;
         let cluster: PgServerInfo = serde_json::from_str(&answer)
-            .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))?;
+            .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))?;
         let there: Vec<&str> = cluster.databases.iter().map(|one| one.name.as_str()).collect();
         match self.spec.databases.iter().find(|name| !there.contains(&name.as_str())) {
             Some(name) => {
-                Err(ContributeError(format!("there is no database {name:?}; there are {}", there.join(", "))))
+                Err(ContributeError(format!("there is no database {name:?}; the server has {}", there.join(", "))))
             }
             None => Ok(cluster),
         }
@@ -170,7 +170,7 @@ impl DumpSource {
             let names: Vec<&str> = closed.iter().map(|one| one.name.as_str()).collect();
             sink.report_omission(&format!(
                 "not dumped, because the server allows no connections to them: {} (ALTER DATABASE … \
-                 ALLOW_CONNECTIONS true, or name them in `exclude`)",
+                 ALLOW_CONNECTIONS true, or list them in `exclude`)",
                 names.join(", ")
             ));
         }
@@ -178,7 +178,7 @@ impl DumpSource {
             open.into_iter().partition(|one| one.is_template);
         if others.len() > DATABASES_MAX {
             sink.warn(&format!(
-                "database {}: {} databases are dumped from snapshots of several moments, {DATABASES_MAX} \
+                "database {}: {} databases are dumped from snapshots taken at different times, {DATABASES_MAX} \
                  at a time",
                 self.spec.name,
                 others.len()
@@ -265,13 +265,13 @@ impl DumpSource {
         if !emptied.is_empty() {
             let text = format!(
                 "database {whose}: each time the dump of {name} began, tables were truncated, rewritten or renamed; these \
-                 may be empty in it: {}",
+                 tables may be empty in the dump: {}",
                 emptied.join(", ")
             );
             // The options may leave them out anyway.
             if is_whole { sink.report_omission(&text) } else { sink.warn(&text) }
         } else if self.spec.verify && is_whole && !is_locked {
-            sink.warn(&format!("database {whose}: a statement was waiting for a table of {name}, so no checksums are recorded"));
+            sink.warn(&format!("database {whose}: a statement was waiting for a lock on a table in {name}, so no checksums are recorded"));
         }
         let stored = file(&database.file, "dump", &name);
         let dump =
@@ -325,7 +325,7 @@ impl DumpSource {
         arguments.push(format!("--database={first}"));
         arguments.extend((!with_passwords).then(|| "--no-role-passwords".into()));
         let mut text = self.bytes_of(self.invocation("pg_dumpall", arguments)).map_err(|error| {
-            ContributeError(format!("{error} (`globals = false` leaves roles and tablespaces out)"))
+            ContributeError(format!("{error} (`globals = false` skips roles and tablespaces)"))
         })?;
         // `pg_dumpall` omits `ALTER ROLE ALL` settings. Lists are stored quoted; other values need quoting.
         let for_all = "SELECT format('ALTER ROLE ALL SET %I TO %s;', name, CASE WHEN name IN ('search_path', \
@@ -377,12 +377,12 @@ impl DumpSource {
             let lacking = if has_globals {
                 "the passwords of roles"
             } else {
-                "roles (`globals = false` ends this warning)"
+                "roles (`globals = false` silences this warning)"
             };
             caveats::record(
                 into,
                 sink,
-                "the job's account is no superuser, so the dump lacks",
+                "the job's account is not a superuser, so the dump lacks",
                 &[lacking.into()],
             );
         }
@@ -417,7 +417,7 @@ impl DumpSource {
         };
         let mut manifest = DumpManifest { counts_in_order: true, ..DumpManifest::of(into) };
         if has_globals {
-            manifest.restore.push("psql -d postgres -f globals.sql   # tablespaces.sql likewise".into());
+            manifest.restore.push("psql -d postgres -f globals.sql   # do the same for tablespaces.sql".into());
         }
         manifest.restore.extend(databases.iter().map(|database| match database.name.as_str() {
             name @ ("postgres" | "template1") => {

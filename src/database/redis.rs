@@ -93,14 +93,14 @@ impl DumpSource {
             let is_saving = info(&persistence, "rdb_bgsave_in_progress").as_deref() == Some("1");
             if !is_saving && info(&persistence, "rdb_last_bgsave_status").as_deref() == Some("err") {
                 return Err(ContributeError(
-                    "the server could not write its file; its own log says why".into(),
+                    "the server could not write its file; see the server log".into(),
                 ));
             }
             if !is_saving && last()? != before {
                 return Ok(path);
             }
             if begun.elapsed() >= limit {
-                return Err(ContributeError(format!("BGSAVE takes longer than {} s", limit.as_secs())));
+                return Err(ContributeError(format!("BGSAVE timed out after {} s", limit.as_secs())));
             }
         }
     }
@@ -123,7 +123,7 @@ impl DumpSource {
             ) {
                 Err(_) if is_valkey && is_here && !sink.is_interrupted() => {}
                 Err(error) if is_valkey => {
-                    let hint = "Valkey does not send hash fields with an expiry: dump it on its own machine";
+                    let hint = "Valkey does not send hash fields with an expiry: run the dump on the server's machine";
                     return Err(ContributeError(format!("{error} ({hint})")));
                 }
                 taken => return taken,
@@ -135,7 +135,7 @@ impl DumpSource {
         store_rdb(about, sink, self.start_without_stdin(reading)?)
     }
 
-    /// Stores the shards of the cluster other than the server's own, and returns the name of that one.
+    /// Stores the shards of the cluster other than the server's own, and returns the name of its own shard.
     fn other_shards(
         &self,
         (client, is_valkey): (&str, bool),
@@ -151,20 +151,20 @@ impl DumpSource {
             let source = DumpSource { spec, interrupt: self.interrupt.clone() };
             // Without a port, the client would fall back on another server.
             let fetched = match shard.port {
-                0 => Err(ContributeError("the cluster has no address for them".into())),
+                0 => Err(ContributeError("the cluster reports no address for these slots".into())),
                 _ => source.fetch(client, is_valkey, &about, sink),
             };
             if let Err(error) = fetched {
                 let RedisShard { host, port, slots, .. } = shard;
                 sink.report_omission(&format!(
-                    "the cluster's slots {slots} are not dumped, from {host}:{port}: {error}"
+                    "the cluster's slots {slots} on {host}:{port} are not dumped: {error}"
                 ));
             }
         }
         let named: Vec<String> =
             shards.iter().map(|shard| format!("{} ({})", shard.name, shard.slots)).collect();
-        let what = "a cluster has a file for each shard, each of its own moment; `--only SHARD --to DIR` restores \
-                    one to the node that has its slots";
+        let what = "a cluster has one file per shard, each dumped at a different time; `--only SHARD --to DIR` restores \
+                    a shard to the node that owns its slots";
         if shards.iter().any(|shard| !shard.is_own) {
             caveats::record(into, sink, what, &named);
         }
@@ -202,7 +202,7 @@ impl DumpSource {
         manifest.restore = vec![
             "stop the server".into(),
             format!("put {FILE} into its directory, owned by its account"),
-            "where it keeps an append-only file, move that away, and start it once with appendonly no".into(),
+            "if it uses an append-only file, move that file away, and start the server once with appendonly no".into(),
             "start the server".into(),
         ];
         manifest.databases.push(DatabaseEntry {

@@ -1,7 +1,7 @@
 //! The database servers of a machine that is being rebuilt, which run below its root while their dumps are loaded.
 //!
 //! A backup copies a server's files one by one while it writes to them, so they are not restored. The machine's own
-//! programs make an empty server in their place, and start it with the machine's settings. It listens only on a
+//! programs create an empty server in their place, and start it with the machine's settings. It listens only on a
 //! socket that no other machine has, and neither archives nor replicates. It is stopped when the session ends.
 
 use engine::base::hex;
@@ -44,7 +44,7 @@ pub fn inconsistent_files(dump: &Attachment) -> Vec<String> {
     unusable_files(&data).into_iter().chain(spaces.map(escape::glob)).collect()
 }
 
-/// The patterns for all but the settings in the data directory that the pattern `data` names.
+/// Patterns for everything except the settings in the data directory that matches the pattern `data`.
 pub fn unusable_files(data: &str) -> Vec<String> {
     let kept = SETTINGS.map(|pattern| format!("!{data}/{pattern}"));
     [format!("{data}/*")].into_iter().chain(kept).collect()
@@ -56,7 +56,7 @@ impl<'a> ResidentServer<'a> {
         Some(Self { dump, daemon: engines::server(dump.engine())?, data: directory(dump)?, root })
     }
 
-    /// Where it has its socket, as seen below the root. Several dumps of one server share it.
+    /// The socket directory, as seen inside the root. Several dumps of one server share it.
     fn socket_dir(&self) -> String {
         format!("/tmp/.lifeboat-{}", hex::encode(&blake3::hash(self.data.as_bytes()).as_bytes()[..6]))
     }
@@ -95,7 +95,7 @@ impl<'a> ResidentServer<'a> {
         }
     }
 
-    /// The command that makes an empty server on the running system, if its data directory has none. A package makes one
+    /// The command that initialises an empty server on the running system, if its data directory has none. A package does so
     /// only in the usual place, and the restored settings may name another.
     pub fn init_command(&self) -> Vec<String> {
         let (place, version) = (self.socket_dir(), self.dump.version.as_deref().unwrap_or_default());

@@ -168,7 +168,7 @@ impl LoadPlanner<'_> {
         match self.files(role).next() {
             Some(file) => Ok(&file.path),
             None => {
-                invalid_request(format!("{} holds no {role}: the dump is incomplete", self.attachment.name))
+                invalid_request(format!("{} contains no {role}: the dump is incomplete", self.attachment.name))
             }
         }
     }
@@ -277,7 +277,7 @@ impl LoadPlanner<'_> {
         }
     }
 
-    /// For the action that replaces live data, if the restore may.
+    /// The guard for the action that replaces live data, if the restore may replace any.
     pub(crate) fn overwrite(&self, generation: Option<CommandLine>) -> Option<OverwriteGuard> {
         self.target.replace.then_some(OverwriteGuard { generation })
     }
@@ -298,7 +298,7 @@ impl LoadPlanner<'_> {
 pub(crate) struct StagingNames {
     /// The name in the dump, by which tasks and the manifest know the database.
     pub source: String,
-    /// The name that it has in the end.
+    /// The final name.
     pub name: String,
     /// The common prefix of the temporary names below.
     pub prefix: String,
@@ -320,7 +320,7 @@ impl LoadPlanner<'_> {
         } else {
             hex::encode(&blake3::hash(name.as_bytes()).as_bytes()[..16])
         };
-        // A load of some tables must never be taken for a load of the whole, nor one database for another.
+        // A load of some tables must never be mistaken for a load of the whole, nor one database for another.
         let short = if self.target.tables.is_empty() && name == source {
             short
         } else {

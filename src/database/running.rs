@@ -55,7 +55,7 @@ fn describe(engine: DatabaseEngine, process: &Path, directory: (u64, u64)) -> Op
     if let Some((inside, container)) =
         container_id(process).and_then(|id| ContainerExec::find(&id, None).ok())
     {
-        // It belongs to a drill.
+        // This container belongs to a drill.
         if container.labels.contains_key(SANDBOX_LABEL) {
             return None;
         }

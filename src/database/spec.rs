@@ -19,7 +19,7 @@ pub struct DatabaseSpec {
     /// The effect of a failure on the backup.
     pub necessity: Necessity,
     pub time_limit: Option<Duration>,
-    /// For a base backup: how far back recoveries to a point in time shall reach.
+    /// For a base backup: the point-in-time recovery window.
     pub point_in_time: Option<Duration>,
     /// The addresses of the job's repository and its replicas, which must all receive the WAL.
     pub stores: Vec<String>,

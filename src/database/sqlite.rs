@@ -71,7 +71,7 @@ impl DumpSource {
         into.details.insert("mode".into(), format!("{:o}", about.mode() & 0o777));
         self.check_scratch_space(about.len())?;
         if let Ok(real) = fs::read_link(path) {
-            let what = "its path is a symbolic link, and is restored as a regular file (name the real file)";
+            let what = "its path is a symbolic link, and is restored as a regular file (specify the link's target instead)";
             caveats::record(into, sink, what, &[format!("{shown} -> {}", real.display())]);
         }
 
@@ -95,14 +95,14 @@ impl DumpSource {
         sink.put(file(&name, COPY_ROLE, &stem), &mut dialogue).map_err(io_context(&shown))?;
         let is_intact = findings == ["ok"];
         if !is_intact && !findings.is_empty() {
-            let text = format!("{shown}: {INTEGRITY_CHECK} says: {}", findings.join("; "));
+            let text = format!("{shown}: {INTEGRITY_CHECK} reports: {}", findings.join("; "));
             if !findings.iter().all(|line| is_benign_finding(line)) {
                 return Err(ContributeError(format!("the database is damaged: {text}")));
             }
             sink.warn(&format!("database {}: {text}", self.spec.name));
         }
         let mut manifest = DumpManifest::of(into);
-        manifest.restore.push(format!("{name} is the database itself: copy it to its place"));
+        manifest.restore.push(format!("{name} is the database itself: copy it into place"));
         let expect = is_intact.then(|| (INTEGRITY_CHECK.to_owned(), "ok".to_owned()));
         let expect = BTreeMap::from_iter(expect);
         manifest.databases.push(DatabaseEntry { name: stem, file: name, expect, ..DatabaseEntry::default() });
@@ -117,7 +117,7 @@ impl DumpSource {
             return Ok(());
         }
         Err(ContributeError(format!(
-            "copying it takes {}, and {} has {}: name a directory with more room in TMPDIR",
+            "copying the database needs {}, but {} has only {} free: set TMPDIR to a directory with more space",
             format::size(bytes),
             above.display(),
             format::size(room)
@@ -137,7 +137,7 @@ fn is_benign_finding(finding: &str) -> bool {
         "no such module",
         "error in tokenizer constructor",
         "vtable constructor failed",
-        // All that version 3.53 says of a missing tokenizer. Damage has another code, and each table is checked alone.
+        // Version 3.53 reports a missing tokenizer only this way. Damage has another code, and each table is checked alone.
         "SQL logic error",
     ];
     finding.starts_with("CHECK constraint failed")
@@ -150,7 +150,7 @@ fn is_benign_finding(finding: &str) -> bool {
 /// Patterns for the files that `snapshot` copied while they were being written, and that a SQLite dump replaces.
 pub fn torn_files(snapshot: &Snapshot) -> Vec<String> {
     let dumps = snapshot.attachments.iter().filter(|dump| dump.fault.is_none());
-    // A restore leaves out the logs of a database that it leaves out, so they must not be expected.
+    // A restore that skips a database also skips its journal and WAL, so they must not be expected.
     let with_logs = |path: String| LOGS.map(|(end, _)| format!("{path}{end}")).into_iter().chain([path]);
     dumps.flat_map(torn_of).flat_map(with_logs).map(|path| escape::glob(&path)).collect()
 }

@@ -136,7 +136,7 @@ impl ThrowawayServer {
         }
     }
 
-    /// Succeeds if the server answers.
+    /// Succeeds if the server responds.
     fn ping_command(&self) -> CommandLine {
         let mut ping = self.daemon.ping(&self.socket(), &self.port.to_string());
         ping.argv[0] = self.program(&ping.argv[0]);

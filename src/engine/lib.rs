@@ -1,5 +1,5 @@
 //! Lifeboat's engine: snapshots in a repository on object storage, and everything that reads and writes them.
-//! The modules of this crate are no interface: any release may change them.
+//! The modules of this crate are not a stable API: any release may change them.
 //!
 //! The program above it adds machines, databases, plans, runbooks, messages and the command line.
 
@@ -28,6 +28,6 @@ mod tests;
 #[cfg(test)]
 use testutils as _;
 
-// Other crates compile some of the test doubles too, so those name this crate as the others do.
+// Other crates compile some of the test doubles too, so those files refer to this crate by its external name.
 #[cfg(test)]
 extern crate self as engine;

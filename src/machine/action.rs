@@ -1,6 +1,6 @@
 //! The actions of a rebuild, as pure data that can be shown, hashed and compared before anything is done.
 //!
-//! `system::rebuild` and `database` create them from captured state. The `plan` module then puts
+//! `machine::rebuild` and `database` create them from captured state. The `plan` module then puts
 //! them in order, asks for consent and executes them. Two things may change after planning, and are
 //! determined when a run begins. One is the device node of a target disk: actions write `%{disk0}` for the
 //! disk, or `%{disk0:2}` for its second partition. The other is secrets, which actions only name.
@@ -50,11 +50,11 @@ const BRIEF_MAX_BYTES: usize = 60;
 pub struct PlanAction {
     /// Unique within a plan, and always the same for the same state: `mkfs:/boot`.
     pub id: String,
-    /// A human-readable title: "make the ext4 file system of /boot".
+    /// A human-readable title: "create the ext4 file system of /boot".
     pub title: String,
     /// The part of the machine that this action restores.
     pub stage: RestoreStage,
-    /// The dump that this action works on, and what it does with it. It is stored as `id`.
+    /// The dump that this action works on, and the task that it performs. Serialised as part of `id`.
     #[serde(skip)]
     pub dump: Option<DumpTask>,
     pub operation: ActionOperation,
@@ -88,7 +88,7 @@ pub struct PlanAction {
     /// Set if the action replaces live data, so that a second run would discard what was written since the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overwrites: Option<OverwriteGuard>,
-    /// Identifies the live database that the action replaces, so that other plans can tell that they replace the same.
+    /// Identifies the live database that the action replaces, so that other plans can detect that they target it too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<String>,
     /// True if the effect is lost on reboot; see the module documentation.
@@ -107,7 +107,7 @@ pub struct PlanAction {
     pub fallback: Option<Fallback>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_way: Option<Box<ConditionalBranch>>,
-    /// True if the commands connect to the dump's own server as its job did, and so may get that job's password.
+    /// True if the commands connect to the dump's source server as the backup job did, and so may use the job's password.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub connects_as_job: bool,
 }
@@ -116,9 +116,9 @@ pub struct PlanAction {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OverwriteGuard {
-    /// Prints one word that identifies the destination, then a marker that the action changes but ordinary writes do
-    /// not. Prints another word, or nothing, if the action detects a repeat by itself. `None` if there is nothing to
-    /// query.
+    /// Prints a word that identifies the destination, then a marker that this action changes but ordinary writes do
+    /// not. Prints a different word, or nothing, if the action detects a repeated run by itself. `None` if there is
+    /// nothing to query.
     pub generation: Option<CommandLine>,
 }
 
@@ -272,9 +272,9 @@ pub enum ActionOperation {
         path: String,
         rewrite: Rewrite,
     },
-    /// Fails unless a rebuilt machine has what its next boot needs.
+    /// Verifies that a rebuilt machine has the devices and files that it needs to boot.
     Inspect(BootInspection),
-    /// Writes the disk that the plan's snapshot has at `path` to a device that the rebuild has made, and reads it back.
+    /// Writes the disk image at `path` in the plan's snapshot to a newly created device, and reads it back.
     RestoreDisk { path: String, node: String },
     /// Restores files from the plan's snapshot to their original paths below `target`.
     RestoreFiles {
@@ -333,15 +333,15 @@ pub enum StdinSource {
     Log(ReplayRange),
 }
 
-/// What the executor of loads does with a command's output.
+/// How the database load executor handles a command's output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum StdoutHandling {
     #[default]
     Ignored,
-    /// The data of a dump. The action fails unless the `Loaded` commands after this one print the same.
+    /// The data of a dump. The action fails unless the `Loaded` commands after this one print the same data.
     Dumped(DataFormat),
-    /// The data of the loaded database. A further such command runs only while differences remain.
+    /// The data of the loaded database. Later `Loaded` commands run only while differences remain.
     Loaded(DataFormat),
     /// Like `Dumped`, but only the sequences: the rest is compared with the checksums that the backup recorded.
     Recorded(DataFormat),
@@ -351,7 +351,7 @@ pub enum StdoutHandling {
     /// Queries, distributed over parallel instances of the next command. If their results match the dump, the action is
     /// done.
     SharedQueries,
-    /// The accounts that the chosen databases need, for the `through` of a later command.
+    /// The accounts that the chosen databases need, passed to a later command's `through` filter.
     Accounts,
     /// The path of a SQLite file that the command could not check, if any. The built-in SQLite checks it instead.
     UncheckedSqlite,
@@ -493,13 +493,13 @@ impl CommandLine {
         let line = match self.stdout {
             StdoutHandling::Ignored | StdoutHandling::UncheckedSqlite => words.join(" "),
             StdoutHandling::SharedRows | StdoutHandling::SharedQueries => {
-                format!("{} > (several copies of the next command)", words.join(" "))
+                format!("{} > (parallel instances of the next command)", words.join(" "))
             }
             StdoutHandling::Dumped(_) | StdoutHandling::Recorded(_) => {
                 format!("{} > (checksums of the dump)", words.join(" "))
             }
-            StdoutHandling::Accounts => format!("{} > (the accounts that are needed)", words.join(" ")),
-            StdoutHandling::Loaded(_) => format!("{} > (checksums of what was loaded)", words.join(" ")),
+            StdoutHandling::Accounts => format!("{} > (required accounts)", words.join(" ")),
+            StdoutHandling::Loaded(_) => format!("{} > (checksums of the loaded data)", words.join(" ")),
         };
         let line = self.through.iter().fold(line, |line, through| format!("({}) | {line}", through.title()));
         match &self.stdin {

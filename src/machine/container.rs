@@ -111,7 +111,7 @@ impl ContainerRuntime {
         parse_networks(&self.query(&["network", "inspect", "--", name]).ok()??)?.pop()
     }
 
-    /// The directory in which it keeps its volumes; `None` if it does not answer.
+    /// The directory in which the runtime stores its volumes; `None` if it does not respond.
     pub fn volume_directory(self) -> Option<PathBuf> {
         // `docker` may be podman under another name.
         let mut formats = ["{{.DockerRootDir}}/volumes", "{{.Store.VolumePath}}"].into_iter();
@@ -121,7 +121,7 @@ impl ContainerRuntime {
         })
     }
 
-    /// The first program for compose files that is installed, of those that go with this runtime.
+    /// The first installed compose program that works with this runtime.
     pub fn compose_command(self) -> Option<Vec<String>> {
         let all: &[&[&str]] = match self {
             ContainerRuntime::Docker => &[&["docker", "compose"], &["docker-compose"]],
@@ -178,7 +178,7 @@ pub fn is_valid_name(text: &str) -> bool {
 }
 
 impl Container {
-    /// The mount that holds the container's file `inside`.
+    /// The mount that contains the container's file `inside`.
     fn mount_of(&self, inside: &Path) -> Option<&ContainerMount> {
         self.mounts
             .iter()
@@ -186,7 +186,7 @@ impl Container {
             .max_by_key(|mount| mount.target.len())
     }
 
-    /// The host path of the container's file `inside`; `None` if no volume or bind mount holds it.
+    /// The host path of the container's file `inside`; `None` if no volume or bind mount contains it.
     pub fn host_path(&self, inside: &Path) -> Option<PathBuf> {
         let mount = self.mount_of(inside)?;
         let rest = inside.strip_prefix(&mount.target).ok()?;

@@ -1,6 +1,6 @@
 //! Determines which of a machine's file systems a backup covers.
 //!
-//! The answer comes from the captured state and the `BackupScope` alone. Both are in a snapshot, so a rebuild gets the same
+//! The result depends on the captured state and the `BackupScope` alone. Both are in a snapshot, so a rebuild gets the same
 //! result as the backup, also for the snapshots of earlier releases.
 
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub struct BackupScope {
     pub empty_mounts: Vec<String>,
 }
 
-/// The detail of the system's attachment with `BackupScope::empty_mounts`, one on each line.
+/// The key for `BackupScope::empty_mounts` in the system attachment's details, one mount point per line.
 pub const EMPTY_MOUNTS_KEY: &str = "spared";
 
 /// The paths of btrfs subvolumes that are not mounted separately. Read-only ones are snapshots.
@@ -57,7 +57,7 @@ fn is_snapshot_subvolume(path: &str) -> bool {
     is_snappers || path.starts_with("timeshift-btrfs/")
 }
 
-/// True if `directory` has nothing but the repositories `stores`, as a disk for backups does.
+/// True if `directory` contains only the repositories `stores`, as a dedicated backup disk does.
 pub fn has_only_stores(directory: &Path, stores: &[PathBuf]) -> bool {
     let is_ignorable = |entry: std::fs::DirEntry| {
         entry.file_name() == "lost+found" || has_only_stores(&entry.path(), stores)
@@ -82,7 +82,7 @@ pub enum MountCoverage {
 }
 
 impl BackupScope {
-    /// True if the backup is meant to have the whole machine.
+    /// True if the backup is meant to cover the whole machine.
     pub fn is_whole_machine(&self) -> bool {
         self.sources.iter().any(|source| source == Path::new("/"))
     }
@@ -103,7 +103,7 @@ impl BackupScope {
             by_mount_point.insert(entry.target.as_str(), coverage);
         }
         for mount in &storage.mounts {
-            // A bind mount, or a subvolume, may show what is saved under another name.
+            // A bind mount, or a subvolume, may expose files that are saved under another path.
             let has_it = |other: &CapturedMount| {
                 other.contains(mount) && self.coverage_at(other.target.as_ref()) == MountCoverage::Saved
             };
@@ -117,7 +117,7 @@ impl BackupScope {
                 );
             }
         }
-        // The captured mounts leave out those of the kernel and of containers.
+        // The captured mounts exclude kernel and container mounts.
         by_mount_point.retain(|point, coverage| {
             *coverage != MountCoverage::Unmounted || CapturedMount::is_recorded_at(point)
         });
@@ -134,7 +134,7 @@ impl BackupScope {
     /// covers.
     pub(crate) fn hidden_paths(&self, storage: &StorageLayout) -> Vec<String> {
         let mut paths = Vec::new();
-        // A container is given directories of disks that are not its own.
+        // A container's mounts are directories on the host's disks.
         let is_root =
             |mount: &CapturedMount| mount.target == "/" && (mount.fs_root == "/" || mount.fs_type == "btrfs");
         let is_machine = storage.mounts.iter().any(|mount| is_root(mount) && mount.device.is_some());

@@ -26,9 +26,9 @@ pub struct FreezeSpec {
 #[derive(Debug, thiserror::Error)]
 pub enum FreezeError {
     /// The watchdog could not be started, so nothing was frozen.
-    #[error("nothing was frozen, because the process that thaws cannot be started")]
+    #[error("nothing was frozen, because the thaw watchdog cannot be started")]
     Watchdog(#[source] SysError),
-    #[error("`{command}` {how}; it was thawed again")]
+    #[error("`{command}` {how}; the thaw commands were run")]
     Freeze { command: String, how: String },
     #[error("IT MAY STILL BE FROZEN: {what}")]
     Thaw { what: String },

@@ -1,5 +1,5 @@
 //! Captures, shows, compares and rebuilds the state of a whole machine.
-//! The modules of this crate are no interface: any release may change them.
+//! The modules of this crate are not a stable API: any release may change them.
 //!
 //! [`model`] is the state as data, shared by all other parts. [`capture`] reads it from a machine, with
 //! [`parse`] for the output of programs; [`diff`] compares two states. [`rebuild`] turns a captured state

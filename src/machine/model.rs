@@ -3,7 +3,7 @@
 //! The document alone is sufficient for planning a rebuild; the exact files behind it (`fstab`, `sfdisk
 //! --dump`, keyrings) are kept beside it as [`RawFile`]s. Fields are only ever added, each with a default,
 //! so that any release can read what another wrote; a change of meaning requires a new version of
-//! [`SCHEMA`]. Invalid UTF-8 is replaced here, and exact in the raw files.
+//! [`SCHEMA`]. Invalid UTF-8 is replaced in the document, but preserved in the raw files.
 //!
 //! An empty section may also mean that it could not be captured. [`SystemState::collectors`] shows which
 //! collectors ran, and a comparison must check it before it reports anything as removed.
@@ -177,19 +177,19 @@ fn leave_out_empty(value: &mut Value) {
 #[derive(Debug, thiserror::Error)]
 pub enum ModelError {
     /// The document is not valid JSON, or does not match the schema.
-    #[error("{origin} does not contain a machine's state")]
+    #[error("{origin} does not contain a captured system state")]
     Decode {
         origin: String,
         #[source]
         source: serde_json::Error,
     },
     #[error(
-        "{origin} has the schema {found:?}, not {SCHEMA:?}: it is something else, or from a newer lifeboat"
+        "{origin} has the schema {found:?}, not {SCHEMA:?}: it is not a system state, or a newer lifeboat wrote it"
     )]
     Schema { origin: String, found: String },
-    #[error("{origin} has {bytes} bytes, which exceeds the limit for a machine's state")]
+    #[error("{origin} has {bytes} bytes, which exceeds the limit for a system state")]
     TooLarge { origin: String, bytes: u64 },
-    #[error("the machine's state cannot be written as JSON")]
+    #[error("cannot encode the system state as JSON")]
     Encode(#[source] serde_json::Error),
 }
 

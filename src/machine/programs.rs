@@ -1,4 +1,4 @@
-//! Where this machine's programs are looked for, whatever the caller's `PATH` is.
+//! Finds programs on this machine using a fixed search path, regardless of the caller's `PATH`.
 
 use std::path::{Path, PathBuf};
 

@@ -20,11 +20,11 @@ pub fn start_hint(engine: Option<DatabaseEngine>, message: &str, lacks_programs:
         return None;
     }
     let (command, looked_for) = engines::server(engine)?.how_to_start(message);
-    let place = looked_for.map(|place| format!("no server answers {place}; choose another with --to"));
+    let place = looked_for.map(|place| format!("no server responds {place}; choose another with --to"));
     Some(match (command, place) {
-        (Some(command), Some(place)) => format!("start a server, and repeat this: {command} ({place})"),
-        (Some(command), None) => format!("start a server, and repeat this: {command}"),
-        (None, place) => format!("start the server, and repeat this: {}", place.unwrap_or_default()),
+        (Some(command), Some(place)) => format!("start a server, then retry: {command} ({place})"),
+        (Some(command), None) => format!("start a server, then retry: {command}"),
+        (None, place) => format!("start the server, then retry: {}", place.unwrap_or_default()),
     })
 }
 

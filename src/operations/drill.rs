@@ -119,7 +119,7 @@ fn drill(
     for leftover in leftovers {
         let dir = escape::path(&leftover.dir);
         match leftover.removal.left.as_slice() {
-            [] => context.output.note(&format!("removed {dir}, which an interrupted drill had left")),
+            [] => context.output.note(&format!("removed {dir}, which an interrupted drill left behind")),
             left => context.output.warn(&format!("an interrupted drill left {dir}: {}", left.join(", "))),
         }
     }
@@ -250,12 +250,12 @@ fn subjects(
         |one: &Snapshot| !others.is_inactive(one) && !request.names.iter().any(|name| is_meant(name, one));
     subjects.extend(newest.iter().filter(|one| is_wanted(one) && is_due(one)).map(|snapshot| own(snapshot)));
     if subjects.is_empty() && newest.is_empty() {
-        Err(Failure::usage("there are no snapshots yet, so there is nothing to rehearse"))
+        Err(Failure::usage("there are no snapshots yet, so there is nothing to drill"))
     } else if subjects.is_empty() && missing.is_empty() {
         let why =
             if request.fleet { "paused, retired, or not covered by --fleet" } else { "paused or retired" };
-        Err(Failure::usage(format!("every job is {why}, so there is nothing to rehearse"))
-            .hint("`lifeboat host list` shows them; a host that is named is drilled all the same"))
+        Err(Failure::usage(format!("every job is {why}, so there is nothing to drill"))
+            .hint("`lifeboat host list` shows them; specify a host to drill it anyway"))
     } else {
         Ok((subjects, missing))
     }
@@ -266,8 +266,8 @@ fn scenario(request: &DrillRequest) -> Vec<String> {
         request.without_replica.iter().map(|name| format!("the replica {name} is lost")).collect();
     let conditions = [
         (request.without_cache, "a new machine, without local index and state".to_owned()),
-        (request.tool_less, "no Lifeboat, but Python, age and zstd".to_owned()),
-        (request.boot, "the machine is started from its backup".to_owned()),
+        (request.tool_less, "without Lifeboat, using Python, age and zstd".to_owned()),
+        (request.boot, "the machine is booted from its backup".to_owned()),
         (request.random, "a snapshot chosen at random".to_owned()),
         (request.sample.is_some(), format!("{}% of the files", request.sample.unwrap_or_default())),
     ];
@@ -325,7 +325,7 @@ fn run_subjects(
     let used = open_for_scenario(request, context, choice, &repository, scratch)?;
     let indexed: IndexedRepository = used.load_for_reading(OpenPurpose::Other)?;
     let opening_seconds = begun.elapsed().as_secs_f64();
-    // Starting a machine takes long enough for its steps to be of interest.
+    // Booting a machine takes long enough for its steps to be of interest.
     let quiet = context.output.quiet || context.output.verbose == 0 && !request.boot;
     let people = ConsoleOperator::new(Output { quiet, ..context.output }, request.secret.clone());
     let (progress, host) = (context.output.progress(), selection::event_host(context));
@@ -405,7 +405,7 @@ fn run_with_plans(
     let needed =
         prepared.iter().map(PreparedDrill::ensure_space).collect::<Result<Vec<u64>, DrillError>>()?;
     let (needed, place) = (needed.into_iter().max().unwrap_or(0), escape::path(rescue_context.scratch));
-    context.output.detail(&format!("restoring into {place}, which takes up to {}", format::size(needed)));
+    context.output.detail(&format!("restoring into {place}, which needs up to {}", format::size(needed)));
     let (mut recoveries, mut all_ended) = (Vec::new(), true);
     for prepared in prepared {
         let (recovery, has_ended) = execute(rescue_context, prepared)?;
@@ -423,7 +423,7 @@ fn run_with_script(
 ) -> Result<Vec<JobRecovery>, Failure> {
     let unfit = |what: &str| Failure::usage(format!("--tool-less needs {what}"));
     let repository = directory_of(&choice.url)
-        .ok_or_else(|| unfit("a repository in a local directory").hint("copy it there first"))?;
+        .ok_or_else(|| unfit("a repository in a local directory").hint("copy the repository to a local directory first"))?;
     let identity = choice.identity_files.first().ok_or_else(|| unfit("an age identity file (--identity)"))?;
     let (repository, identity) = (absolute(&repository), absolute(identity));
     let tools = ScriptInputs { repository: &repository, identity: &identity, script: RESTORE_SCRIPT };
@@ -435,7 +435,7 @@ fn run_with_script(
         let needed = format::size(snapshot.statistics.total_bytes);
         context
             .output
-            .note(&format!("restoring {} with restore.py, which takes {needed}", name_of(snapshot)));
+            .note(&format!("restoring {} with restore.py, which needs {needed}", name_of(snapshot)));
         recoveries.push(tool_less::run_script_drill(rescue_context, &tools, snapshot, number)?);
     }
     Ok(recoveries)

@@ -43,7 +43,7 @@ pub(crate) fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Act
     activity.metrics.recovery_seconds =
         (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
     let is_rescue = activity.kind == "restore";
-    // A failure found by a full drill may lie outside the sample, so only another full drill can clear it.
+    // A failure found by a full drill may be outside the sample, so only another full drill can clear it.
     let is_open = |last: &TaskRun| {
         matches!(last.outcome, EventOutcome::Partial | EventOutcome::Damage) && !last.figures.is_sample
     };
@@ -53,7 +53,7 @@ pub(crate) fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Act
     {
         let name = escape::text(&one.name);
         return context.output.note(&format!(
-            "the last whole drill of {name} has failed, and stands until a whole one passes"
+            "the last full drill of {name} failed; only a successful full drill clears that failure"
         ));
     }
     activity.metrics.is_sample = one.is_sample && !is_failure_open;
@@ -114,7 +114,7 @@ pub(crate) fn store_record(
     let envelope = evidence::sign(repository, record)?;
     let file = saved::put(state_dir, record, &envelope)?;
     if context.global.as_of.is_some() {
-        context.output.note("the evidence is kept on this machine only, because --as-of changes nothing");
+        context.output.note("the evidence is kept on this machine only, because --as-of is read-only");
     } else if let Err(error) = evidence::publish(repository, record, &envelope) {
         let failure = Failure::from(&error);
         let message = escape::text(failure.message());

@@ -1,6 +1,6 @@
 //! What the commands do, one module for each. An operation takes a `Context`, and leaves arguments and layout to the
 //! command line.
-//! The modules of this crate are no interface: any release may change them.
+//! The modules of this crate are not a stable API: any release may change them.
 
 pub mod backup;
 pub mod bootstrap;

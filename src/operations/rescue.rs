@@ -86,7 +86,7 @@ pub fn run(
             let is_complete =
                 take_over.map_or(Ok(true), |step| take_over_host((&record, &snapshots), step, context))?;
             if advice::needs_restart(&record, &request.names) {
-                context.output.note("restart this machine, so that all services run with what was restored");
+                context.output.note("reboot this machine, so that all services use the restored data");
             }
             Ok(record
                 .result
@@ -118,8 +118,8 @@ fn take_over_host(
         Some(newest) => step(newest, context),
         None => {
             context.output.note(
-                "This machine has not taken over, because not all data are back. Restore the rest, and repeat this. \
-                 To go on without them, give the machine the host's name, and run `lifeboat setup`.",
+                "This machine has not taken over, because some data was not restored. Restore the rest, and run this again. \
+                 To continue without that data, give the machine the host's name, and run `lifeboat setup`.",
             );
             Ok(false)
         }
@@ -161,7 +161,7 @@ fn rescue(
         session::end_session(&rescue, &state_dir)?;
     }
     let indexed = repository.load_for_reading(OpenPurpose::Other)?;
-    // Read before the rescue, which may bring back a configuration with an outdated address.
+    // Read before the rescue, which may restore a configuration with an outdated address.
     let url = context.repository(None)?.url;
     let is_configured =
         context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));

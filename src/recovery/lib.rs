@@ -1,5 +1,5 @@
 //! Restore plans, and what is built on them: rescues of hosts, drills, runbooks and the boot image.
-//! The modules of this crate are no interface: any release may change them.
+//! The modules of this crate are not a stable API: any release may change them.
 
 pub mod boot_image;
 pub mod drill;

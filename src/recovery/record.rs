@@ -46,7 +46,7 @@ pub struct RecoveryRecord {
 }
 
 impl RecoveryRecord {
-    /// Determines the result, and gives each finding its `owner` and a date.
+    /// Determines the result, and gives each finding its `owner` and a due date.
     pub fn conclude(&mut self, owner: &str, finished: Timestamp) {
         self.finished = finished;
         for recovery in &mut self.jobs {

@@ -1,5 +1,5 @@
-//! What several layers share: schemas of hand-written files, schedules, and the HTTP server.
-//! The modules of this crate are no interface: any release may change them.
+//! Code shared by several layers: schemas of hand-written files, schedules, and the HTTP server.
+//! The modules of this crate are not a stable API: any release may change them.
 
 pub mod schedule;
 pub mod schema;

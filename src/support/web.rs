@@ -35,7 +35,7 @@ const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub type WebResponse = Response<Full<Bytes>>;
 
-/// Answers requests until it is interrupted.
+/// Serves requests until it is interrupted.
 pub fn serve<F: Future<Output = WebResponse> + Send + 'static>(
     listener: std::net::TcpListener,
     interrupt: &Interrupt,
@@ -75,7 +75,7 @@ where
             {
                 let (_, oldest) = open.swap_remove(at);
                 oldest.abort();
-                // Its descriptor is free once it has ended.
+                // Wait for the evicted task to end, which frees its file descriptor.
                 let _ = oldest.await;
             } else if accepted.is_err() {
                 sleep(INTERRUPT_POLL_INTERVAL).await;

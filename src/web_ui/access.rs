@@ -61,7 +61,7 @@ impl PublicUrl {
 }
 
 pub(super) enum AccessDecision<'a> {
-    /// With the name of the page.
+    /// Access is granted to the named page.
     Granted(&'a str),
     /// The request carries the link's token; holds the cookie that replaces the token.
     SetCookie(String),
@@ -124,7 +124,7 @@ impl AccessControl {
         }
         if is_equal(RequestParams::parse(request.uri.query().unwrap_or_default()).bytes("token"), &self.token)
         {
-            // Without `Path`, the cookie applies to the link's directory. `Strict` would fail for a link in a web mail.
+            // Without `Path`, the cookie applies to the link's directory. `Strict` would fail for a link opened from webmail.
             let secure = if self.url.origin.starts_with("https:") { "; Secure" } else { "" };
             return AccessDecision::SetCookie(format!(
                 "{COOKIE_PREFIX}{}; HttpOnly; SameSite=Lax{secure}",

@@ -31,7 +31,7 @@ pub struct SharedFolder {
 /// A snapshot as the site sees it. Paths are below the shared folder, if there is one.
 #[derive(Clone, Debug)]
 pub(super) struct SiteSnapshot {
-    /// For `browse`. Pages take only its id and its time.
+    /// Passed to `browse`. Pages use only its id and time.
     pub snapshot: Snapshot,
     pub host: String,
     /// Its job or its sources; in a share, only whether it covers the whole shared folder.
@@ -41,7 +41,7 @@ pub(super) struct SiteSnapshot {
     pub missing: Vec<SnapPath>,
     /// Why the shared folder itself is incomplete.
     pub fault: Option<String>,
-    /// True if the backup could not read everything; never in a share, where that may have been elsewhere.
+    /// True if the backup could not read everything; never set in a share, since the errors may be outside it.
     pub is_partial: bool,
     /// True if the backup detected a mass change; never set in a share.
     pub has_mass_change: bool,
@@ -101,7 +101,7 @@ impl SiteSnapshot {
         }))
     }
 
-    /// True if the backup was to save all of `path`.
+    /// True if the backup was meant to save all of `path`.
     pub(crate) fn covers(&self, path: &SnapPath) -> bool {
         self.sources.iter().any(|source| path.below(source).is_some())
     }
@@ -111,9 +111,9 @@ impl SiteSnapshot {
 pub struct SiteCatalogue {
     /// Oldest first.
     pub(super) shown: Vec<SiteSnapshot>,
-    /// Why snapshots are left out.
+    /// The reasons why some snapshots are not shown.
     pub(super) damage: Vec<String>,
-    /// The hosts whose snapshots have not all been read, each with the names under which it has stored them.
+    /// The hosts whose snapshots have not all been read, each with the host names that its snapshots are stored under.
     pub(super) unloaded_hosts: BTreeMap<String, BTreeSet<String>>,
 }
 

@@ -18,14 +18,14 @@ use crate::pages::layout::{self, gaps_at, list_gaps};
 use crate::query::hidden;
 use crate::request::{BrowseLocation, HtmlPage, NO_CONTENTS, PageRequest, PathTarget, PortalError};
 
-/// Well above the rows of a page.
+/// Maximum number of selected entries; well above the number of rows on a page.
 const CHOSEN_MAX: usize = 1000;
-/// Leaves room for what we add, and for the suffix that a browser adds to a partial download.
+/// Leaves room for our own suffixes, and for the suffix that a browser adds to a partial download.
 const NAME_MAX_BYTES: usize = 210;
 
 pub(crate) struct Download {
     pub file_name: String,
-    /// What it is, for the log.
+    /// A description of the download, for the log.
     pub subject: String,
     contents: DownloadBody,
 }
@@ -36,7 +36,7 @@ enum DownloadBody {
 }
 
 impl Download {
-    /// The download that is asked for, or else a page that asks whether it is wanted in spite of its gaps.
+    /// Returns the requested download, or a confirmation page if it would be incomplete.
     pub(crate) fn prepare(visit: &PageRequest<'_>) -> Result<Result<Self, HtmlPage>, PortalError> {
         let spot = visit.location()?;
         if !visit.can_download() {
@@ -108,7 +108,7 @@ fn archive(
     let PathTarget::Folder { tree, fault } = visit.resolve(spot)? else { return Err(PortalError::NotFound) };
     let names: BTreeSet<&[u8]> = visit.query.all("name").collect();
     if names.len() > CHOSEN_MAX {
-        return Err(PortalError::Message(StatusCode::PAYLOAD_TOO_LARGE, "Too many entries are ticked."));
+        return Err(PortalError::Message(StatusCode::PAYLOAD_TOO_LARGE, "Too many entries are selected."));
     }
     let directory = DirectoryReader::open(&visit.reading, &spot.path.to_bytes(), &tree)?;
     let find = |name: &&[u8]| directory.find(name)?.ok_or(PortalError::NotFound);
@@ -131,7 +131,7 @@ fn confirmation_page<'a>(
     let fields: String = ["s", "path", "as", "name"].into_iter().flat_map(again).collect();
     let body = format!(
         "<h2>This download would be incomplete</h2>{}<p>{} affected. Another snapshot may be complete.</p>\
-         <form method=\"post\" action=\"download\">{fields}<button name=\"anyway\" value=\"1\">Download what there is</button></form>",
+         <form method=\"post\" action=\"download\">{fields}<button name=\"anyway\" value=\"1\">Download anyway</button></form>",
         list_gaps(gaps),
         format::counted(gaps.count, "entry is", "entries are"),
     );

@@ -1,5 +1,5 @@
-//! The site of `lifeboat browse`, on which people find and download files. It changes nothing.
-//! The modules of this crate are no interface: any release may change them.
+//! The web interface of `lifeboat browse`, on which people find and download files. It changes nothing.
+//! The modules of this crate are not a stable API: any release may change them.
 //!
 //! `access` authorises a request, `server` gives it a thread and a time limit, and `pages` or `download` answer it with
 //! what `browse` reads. They get snapshots only from the `catalogue`, which is where a share is confined.

@@ -1,4 +1,4 @@
-//! The pages. They are links and forms without scripts, and all lie in one directory, so that relative
+//! The pages. They are links and forms without scripts, and all share one URL directory, so that relative
 //! addresses work behind any proxy.
 
 mod calendar;
@@ -36,26 +36,26 @@ pub(crate) fn error_page(site: &PortalSite, error: &PortalError) -> HtmlPage {
         PortalError::NotFound => {
             (StatusCode::NOT_FOUND, "Not found", "There is no such page, snapshot or file here.".into())
         }
-        PortalError::Message(status, text) => (*status, "Not possible", (*text).to_owned()),
+        PortalError::Message(status, text) => (*status, "Request failed", (*text).to_owned()),
         PortalError::Unreadable(unread, path) => match unread.kind {
             ErrorKind::Damage => {
                 let what = path.as_deref().unwrap_or("This");
                 let text = format!(
-                    "{what} cannot be read. Try another snapshot, and tell whoever runs the backups."
+                    "{what} cannot be read. Try another snapshot, and notify your backup administrator."
                 );
                 (StatusCode::INTERNAL_SERVER_ERROR, "The backup is damaged", text)
             }
             ErrorKind::Interrupted => {
-                (StatusCode::GATEWAY_TIMEOUT, "This takes too long", "Try it in a smaller folder.".into())
+                (StatusCode::GATEWAY_TIMEOUT, "Request timed out", "Try again in a smaller folder.".into())
             }
             _ => (
                 StatusCode::BAD_GATEWAY,
                 "The backup cannot be read now",
-                "Try again later, or tell whoever runs the backups.".into(),
+                "Try again later, or notify your backup administrator.".into(),
             ),
         },
     };
-    // The reason may name the store.
+    // The reason may reveal the store's location.
     let reason = match error {
         PortalError::Unreadable(unread, _) if site.options.share.is_none() => figure::note(&unread.reason),
         _ => String::new(),
@@ -64,6 +64,6 @@ pub(crate) fn error_page(site: &PortalSite, error: &PortalError) -> HtmlPage {
     HtmlPage {
         status,
         title: title.into(),
-        body: format!("<h1>Backups</h1>{verdict}{reason}<p><a href=\"./\">To the start</a></p>"),
+        body: format!("<h1>Backups</h1>{verdict}{reason}<p><a href=\"./\">Back to the start page</a></p>"),
     }
 }

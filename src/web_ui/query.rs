@@ -9,7 +9,7 @@ const DOUBLE_ENCODED_SUFFIX: char = '_';
 pub(crate) struct RequestParams(Vec<(String, Vec<u8>)>);
 
 impl RequestParams {
-    /// A value that is not properly encoded stands for itself.
+    /// A value that is not properly encoded is used literally.
     pub(crate) fn parse(text: &str) -> Self {
         let decode = |value: &str| percent_decode(value).unwrap_or_else(|| value.into());
         let field = |field: &str| {

@@ -28,7 +28,7 @@ pub(crate) struct HtmlPage {
 
 #[derive(Debug)]
 pub(crate) enum PortalError {
-    /// The same for what does not exist and what is not shared.
+    /// Returned both for paths that do not exist and for paths that are not shared.
     NotFound,
     /// With a sentence for the visitor.
     Message(StatusCode, &'static str),
@@ -123,7 +123,7 @@ impl<'a> PageRequest<'a> {
         [-1, 1].map(|step| Some(spot.in_snapshot(line.get(own?.checked_add_signed(step)?)?)))
     }
 
-    /// The last name of its path on the host; for `/`, the host's.
+    /// The last component of the path on the host; for `/`, the host name.
     pub(crate) fn name_of(&self, spot: &BrowseLocation<'_>) -> Vec<u8> {
         self.site
             .host_path(&spot.path)

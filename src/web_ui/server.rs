@@ -1,6 +1,6 @@
 //! Serves the site: gives each authorised request a thread and a time limit.
 //!
-//! Requests that may walk many trees have threads of their own, so they never hold up a folder. A download
+//! Requests that may walk many trees have threads of their own, so they never delay a folder listing. A download
 //! gives its thread's permit back once it streams, and counts among the `transfer`s instead.
 
 mod download_writer;
@@ -38,7 +38,7 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 const PAGE_TIMEOUT: Duration = Duration::from_secs(45);
 /// For counting growth, and for the beginning of a download.
 const LONG_TIMEOUT: Duration = Duration::from_secs(900);
-/// How long a thread gets to show what it has, once its time is up.
+/// Extra time for a thread to render its partial result after the timeout.
 const GRACE: Duration = Duration::from_secs(5);
 const FORM_MAX_BYTES: usize = 1 << 20;
 
@@ -85,7 +85,7 @@ impl PortalServer {
                 );
             }
             AccessDecision::WrongOrigin => {
-                let text = "This request names another site. Behind a proxy, lifeboat browse needs --url.";
+                let text = "This request's Host or Origin header does not match this site. Behind a proxy, lifeboat browse needs --url.";
                 return reject(StatusCode::FORBIDDEN, text);
             }
         };
@@ -96,14 +96,14 @@ impl PortalServer {
                 Err(_) => {
                     return reject(
                         StatusCode::PAYLOAD_TOO_LARGE,
-                        "The form is too large, or has not arrived.",
+                        "The form is too large, or was not received.",
                     );
                 }
             },
-            _ => return reject(StatusCode::METHOD_NOT_ALLOWED, "Nothing can be changed here."),
+            _ => return reject(StatusCode::METHOD_NOT_ALLOWED, "This site is read-only."),
         };
         if query.has("as") && request.version < Version::HTTP_11 {
-            let text = "Archives need HTTP/1.1: with 1.0, one that breaks off would look complete. In nginx, set \
+            let text = "Archives need HTTP/1.1: with 1.0, a truncated download would look complete. In nginx, set \
                         proxy_http_version 1.1.";
             return reject(StatusCode::HTTP_VERSION_NOT_SUPPORTED, text);
         }
@@ -142,10 +142,10 @@ impl PortalServer {
             .map_err(|_| {
                 PortalError::Message(
                     StatusCode::GATEWAY_TIMEOUT,
-                    "The repository does not answer. Try again later.",
+                    "The repository is not responding. Try again later.",
                 )
             })?
-            .map_err(|_| PortalError::Message(StatusCode::INTERNAL_SERVER_ERROR, "This page has failed."))
+            .map_err(|_| PortalError::Message(StatusCode::INTERNAL_SERVER_ERROR, "This page could not be generated."))
     }
 }
 

@@ -42,9 +42,9 @@ const GROWTH_ROWS_MAX: u64 = 50_000;
 
 pub struct SiteOptions {
     pub share: Option<SharedFolder>,
-    /// What a command needs to reach the same repository, each word with a space before it.
+    /// The command-line options that select the same repository, each preceded by a space.
     pub command_options: String,
-    /// Takes one line about a download.
+    /// Logs one line about a download.
     pub log: Box<dyn Fn(&str) + Send + Sync>,
     /// Evaluates the hosts' health, if that is possible. It is not called in a share.
     pub status: Box<dyn Fn() -> Option<HealthReport> + Send + Sync>,
@@ -61,7 +61,7 @@ pub struct PortalSite {
     health: Mutex<Option<Arc<HealthReport>>>,
     snapshot_refresh: BackgroundTask,
     health_refresh: BackgroundTask,
-    /// Ends the count of sizes that is under way.
+    /// Cancels the running folder size calculation.
     counting: Mutex<Interrupt>,
     is_stale: AtomicBool,
     has_seen_damage: AtomicBool,
@@ -100,7 +100,7 @@ impl PortalSite {
         Ok(Arc::new(site))
     }
 
-    /// Reads the snapshots of `host`, and of the host that has made `snapshot`, unless they are already loaded.
+    /// Reads the snapshots of `host`, and of the host that created `snapshot`, unless they are already loaded.
     pub(super) fn load_host(&self, host: &str, snapshot: Option<SnapshotId>) -> Result<(), ReadFailure> {
         let catalogue = self.catalogue();
         let has_made = |name: &String| snapshot.is_some_and(|id| id_belongs_to(&host_for_key(name), &id));
@@ -137,7 +137,7 @@ impl PortalSite {
         self.options.share.as_ref().map_or_else(|| path.clone(), |share| share.path.join(path))
     }
 
-    /// Warns the operator of the site.
+    /// Prints a warning for the site's operator.
     pub(super) fn report(&self, kind: ErrorKind, why: &str) {
         self.has_seen_damage.fetch_or(kind == ErrorKind::Damage, Ordering::Relaxed);
         self.source.repository().listener().warn(why);
@@ -156,7 +156,7 @@ impl PortalSite {
             if let Err(error) = info::annotate_renames(repository, &mut list.snapshots, &revoked, |_| true) {
                 self.report(
                     ErrorKind::Failed,
-                    &format!("renamed hosts keep their old names: {}", chain(&error)),
+                    &format!("renamed hosts are shown under their old names: {}", chain(&error)),
                 );
             }
             let read = SiteCatalogue::read(

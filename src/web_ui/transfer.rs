@@ -34,7 +34,7 @@ struct TransferState {
     taken_bytes: AtomicU64,
 }
 
-/// The downloads that are under way.
+/// The downloads that are in progress.
 #[derive(Default)]
 pub(crate) struct ActiveDownloads(Mutex<Vec<Weak<TransferState>>>);
 
@@ -66,7 +66,7 @@ impl ActiveDownloads {
 pub(crate) struct DownloadSender {
     /// `None` marks the end.
     send: UnboundedSender<Option<Bytes>>,
-    /// Holds one unit for each piece on its way; unlike `send`, a thread can wait on it with a time limit.
+    /// Holds one unit for each piece in flight; unlike `send`, a thread can wait on it with a time limit.
     backpressure: Sender<()>,
     flow: Arc<TransferState>,
     sent_bytes: u64,
@@ -144,7 +144,7 @@ impl Body for StreamedBody {
                 task.waker().wake_by_ref();
                 return Poll::Pending;
             }
-            None => Some(Err(io::Error::other("the download was broken off"))),
+            None => Some(Err(io::Error::other("the download was aborted"))),
         })
     }
 }

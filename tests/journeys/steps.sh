@@ -149,7 +149,7 @@ take_over() {
   line=$(grep -m1 -oP '\S*lifeboat [^#\x60\r]*--take-over[^#\x60\r]*' "$work/output") ||
     fail "\`kit open\` printed no command with --take-over"
   typed "${line%"${line##*[! ]}"} --confirm fresh"
-  ! grep "^warning: .* is left as it is" "$work/output" || fail "the rescue warns of Lifeboat's own directories"
+  ! grep "^warning: .* is left unchanged" "$work/output" || fail "the rescue warns of Lifeboat's own directories"
 }
 
 compare_data() {

@@ -219,11 +219,11 @@ impl History {
 
     fn recover(&mut self) {
         let shown = self.ok("new", "owner", "recover").stdout;
-        if let Some((_, rest)) = shown.split_once("to bring it back: lifeboat ") {
+        if let Some((_, rest)) = shown.split_once("to recover the repository: lifeboat ") {
             let done = self.ok("new", "owner", rest.lines().next().unwrap()).stdout;
             assert!(done.contains("opened as on a new machine"), "{done}");
             let again = self.ok("new", "owner", "recover").stdout;
-            assert!(!again.contains("to bring it back"), "{again}");
+            assert!(!again.contains("to recover the repository"), "{again}");
         }
     }
 

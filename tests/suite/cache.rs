@@ -83,7 +83,7 @@ fn packs_are_found_by_their_own_directories_where_no_segment_is_left() {
         assert!(run.stderr.contains("the index in the repository lacks"), "{run:?}");
         let run = world.run(&["check"]);
         assert_eq!(run.status, Some(4), "{run:?}");
-        assert!(run.stdout.contains("packs that snapshots need are in no segment"), "{run:?}");
+        assert!(run.stdout.contains("packs that snapshots need are not in the index"), "{run:?}");
         assert!(!run.stdout.contains("harmless"), "{run:?}");
     }
     let run = world.run(&["check", "--read-data"]);
@@ -188,7 +188,7 @@ fn every_command_works_where_neither_cache_nor_state_can_be_used() {
             let run = finish(command);
             assert_eq!(run.status, Some(0), "{what}, {words:?}: {run:?}");
             // One for each of the two directories.
-            let others = run.stderr.matches("warning: not run as root").count();
+            let others = run.stderr.matches("warning: not running as root").count();
             assert!(run.stderr.matches("warning:").count() - others <= 2, "{what}, {words:?}: {run:?}");
         }
     };

@@ -82,7 +82,7 @@ fn the_configuration_check_lists_all_mistakes_with_their_places() {
          nodump, one_file_system, ignore_ctime, ignore_inode, with_atime, compression, read_concurrency, \
          system, luks_headers, boot_checks, boot_may_fail, boot_every, freeze, snapshot, hooks, schedule, retention, \
          retention_hosts, notify, objectives\n  \
-         did you mean `sources`?\n3 mistakes\n"
+         did you mean `sources`?\n3 errors\n"
     );
     let run = sandbox.run(&[&words[..], &["--json"]].concat());
     let document: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();

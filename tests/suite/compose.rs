@@ -127,7 +127,7 @@ END
     $runtime exec web sh -c 'echo a > /data/a'; lose third; back 0
     echo 'services: {gone: {image: localhost/databases, command: [sleep, "900"], network_mode: none}}' > more.yml
     docker-compose -f $PWD/site/compose.yml -f more.yml up -d gone; rm more.yml
-    lose fourth; back 3; grep 'no compose file has its service' told; $runtime exec web cat /data/a
+    lose fourth; back 3; grep 'no compose file defines its service' told; $runtime exec web cat /data/a
     sed -i "s#sleep, '900'#sh, -c, exit#" site/compose.yml; lose fifth; back 3; grep 'web does not stay up' told
     sed -i s#old:/#new:/# site/compose.yml; lose sixth; back 3; grep 'web had the volume site_old at /data' told
 "#;

@@ -118,9 +118,9 @@ fn a_cluster_in_a_container_is_recovered_to_a_point_in_time() {
         }
         install -d -o postgres cold
         start
-        ends 2 $LB wal setup --apply; grep 'make the container anew' out
+        ends 2 $LB wal setup --apply; grep 'recreate the container' out
         podman rm -f -t 5 db; start -v $PWD/repo:/backups
-        ends 1 $LB wal setup --apply; sh -c "$(sed -n 's/.*write the repository: //p' out)"
+        ends 1 $LB wal setup --apply; sh -c "$(sed -n 's/.*write to the repository: //p' out)"
         ends 13 $LB wal setup --apply
         podman restart -t 1 db; wait_for ask 'SELECT 1'
         ends 0 $LB wal setup

@@ -268,8 +268,8 @@ fn what_cannot_be_had_is_named_and_what_is_taken_gets_around() {
     inside(&systems.fresh, "useradd --uid 2345 --user-group --shell /bin/sh carol; groupadd --gid 1500 crew");
     let plan = systems.plan();
     let warnings = plan["forecast"]["warnings"].to_string();
-    assert!(warnings.contains("the user alice had the number 2345, which carol has here"), "{warnings}");
-    assert!(warnings.contains("the group ops had the number 1500, which crew has here"), "{warnings}");
+    assert!(warnings.contains("the user alice had UID 2345, which carol uses on this machine"), "{warnings}");
+    assert!(warnings.contains("the group ops had GID 1500, which crew uses on this machine"), "{warnings}");
     let run = systems.apply(&plan);
     assert_ne!(run.status, Some(0), "{run:?}");
     let said = format!("{}{}", run.stdout, run.stderr);

@@ -239,7 +239,7 @@ fn what_everything_depends_on_is_there_twice_and_made_anew() {
             assert!(world.path("out").exists(), "{cell}: nothing was restored");
             let repaired = run(&["repair"]);
             assert_eq!(repaired.status, Some(0), "{cell}: {repaired:?}");
-            assert!(repaired.stdout.contains(&format!("{object} written again")), "{cell}: {repaired:?}");
+            assert!(repaired.stdout.contains(&format!("{object} rewritten")), "{cell}: {repaired:?}");
             let well = run(&["check"]);
             assert_eq!(well.status, Some(0), "{cell}: {well:?}");
             assert!(!well.stdout.contains("warning"), "{cell}: {well:?}");
@@ -327,7 +327,7 @@ fn a_published_configuration_that_vanished_and_a_snapshot_without_its_root_are_n
     fs::remove_file(&file).unwrap();
     let check = world.run(&["check"]);
     assert!(check.status == Some(4) && check.stdout.contains("but it is gone"), "{check:?}");
-    assert!(check.stdout.contains("no file loses contents"), "{check:?}");
+    assert!(check.stdout.contains("no file has lost data"), "{check:?}");
     fs::write(&file, body).unwrap();
     assert_eq!(world.run(&["check"]).status, Some(0));
     let mut packs = world.objects("packs");

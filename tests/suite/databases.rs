@@ -186,7 +186,7 @@ fn postgres_under_load_comes_back_as_one_moment() {
     assert_eq!(pg_ask(&other.dir, "postgres", owner), "app");
     let refused = restore(&world, &["--to", &to, "--bin-dir", text(&bin), "--only", "shop"]);
     assert!(refused.stderr.contains("already exist: shop"), "{refused:?}");
-    assert!(refused.stderr.contains("--to loads it into another place; --replace"), "{refused:?}");
+    assert!(refused.stderr.contains("--to loads the dump elsewhere; --replace"), "{refused:?}");
     // A database that was changed after its dump is told from it.
     let manifest = run(&world, &["cat", "latest:/.lifeboat/databases/main/manifest.json"]);
     assert!(manifest.stdout.contains("SELECT count(*) FROM ONLY public.account"), "{manifest:?}");
@@ -256,7 +256,7 @@ fn a_cluster_with_further_tablespaces_is_refused_as_a_tar_and_saved_in_the_other
     let refused = run(&world, &["backup", "db"]);
     assert_eq!(refused.status, Some(1), "{refused:?}");
     assert!(refused.stderr.contains("cannot stream the tablespace fast"), "{refused:?}");
-    assert!(refused.stderr.contains("leave out `options`"), "what to do instead: {refused:?}");
+    assert!(refused.stderr.contains("remove `options`"), "what to do instead: {refused:?}");
     configure(&world, &format!("{reach}method = 'base'"));
     back_up(&world);
     configure(&world, &reach);
@@ -411,7 +411,7 @@ fn a_mariadb_user_who_may_not_see_or_load_everything_is_told_how_to() {
     configure(&world, &format!("{keys}\nglobals = false"));
     let refused = run(&world, &["backup", "db"]);
     assert_ne!(refused.status, Some(0), "{refused:?}");
-    let grants = refused.stderr.split_once("what is missing: ").unwrap().1.lines().next().unwrap();
+    let grants = refused.stderr.split_once("the missing privileges: ").unwrap().1.lines().next().unwrap();
     assert!(grants.contains("GRANT TRIGGER ON `my\\_crm`.* TO `backup`@`localhost`;"), "{grants}");
     ask(grants);
     // Other databases would be invisible, and missing in silence.
@@ -844,7 +844,7 @@ fn mistakes_in_the_configuration_are_found_before_anything_is_run() {
         ("engine = 'sqlite'", "lacks the key `path`"),
         ("engine = 'command'", "lacks the key `program`"),
         ("engine = 'oracle'", "`engine` cannot be `oracle`"),
-        ("engine = 'redis'\nmethod = 'base'", "there is no `base` for redis"),
+        ("engine = 'redis'\nmethod = 'base'", "`base` is not supported for redis"),
         ("engine = 'postgres'\nport = 0", "out of range"),
         ("engine = 'redis'\npassword_env = 'A'\npassword_file = '/b'", "exclude each other"),
         (

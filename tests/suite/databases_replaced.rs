@@ -202,7 +202,7 @@ fn without_arguments_the_dumps_are_listed_and_without_a_server_its_command_is_na
     let alone = restore(&world, &["main"]);
     assert_eq!(alone.status, Some(1), "{alone:?}");
     let place =
-        format!("no server answers on socket \"{}/.s.PGSQL.5432\"; choose another with --to", text(&dir));
+        format!("no server responds on socket \"{}/.s.PGSQL.5432\"; choose another with --to", text(&dir));
     assert!(alone.stderr.contains(&place) && !alone.stderr.contains("pg_ctlcluster"), "{alone:?}");
 }
 

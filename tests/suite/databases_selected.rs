@@ -258,7 +258,7 @@ fn another_plan_keeps_the_database_that_a_failed_run_has_loaded_and_restores_the
     let refused = apply("renamed", both, "true", &[]);
     expect(&refused, 13, "put the database shop in place");
     assert_eq!(["shop", "blog"].map(rows), ["7,8", "7,8"]);
-    let hint = refused.stderr.split_once("present data, add ").unwrap().1.split_once(';').unwrap().0;
+    let hint = refused.stderr.split_once("current data, add ").unwrap().1.split_once(';').unwrap().0;
     let options: Vec<&str> = hint.split(' ').map(|word| word.trim_matches('\'')).collect();
     expect(&apply("renamed", both, "true", &options), 0, "");
     assert_eq!(["shop", "blog"].map(rows), ["7,8", "7"]);

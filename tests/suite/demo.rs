@@ -18,7 +18,7 @@ fn the_demo_brings_everything_back_and_leaves_nothing_behind() {
     {
         assert!(run.stdout.contains(line), "{line}: {run:?}");
     }
-    assert_eq!(run.stdout.matches(": all the same\n").count(), 2, "{run:?}");
+    assert_eq!(run.stdout.matches(": all identical\n").count(), 2, "{run:?}");
     assert_eq!(fs::read_dir(sandbox.home.path()).unwrap().count(), 0, "{run:?}");
 }
 

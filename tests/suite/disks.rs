@@ -92,7 +92,7 @@ fn the_script_that_needs_no_lifeboat_restores_a_disk() {
 #[ignore = "system"]
 fn a_disk_that_is_gone_or_empty_is_no_success() {
     let script = ": > empty.img; attach empty; echo x > file; ln -s /dev/lifeboat-test/none gone
-        ends 3 'not there' $LB backup ./gone ./file
+        ends 3 'does not exist' $LB backup ./gone ./file
         ends 3 'no medium' $LB backup $empty ./file; ends 1 'no medium' $LB backup $empty";
     on_disks(&World::new(), script);
 }
@@ -105,7 +105,7 @@ fn a_disk_that_is_mounted_for_writing_is_partial_without_a_freeze_or_a_snapshot(
     }
     let script = r#"truncate -s 24M disk.img; mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0 disk.img
         attach disk; cp disk.img still.img; attach still; mkdir fs; mount $disk fs; echo one > fs/file
-        ends 3 "mounted for writing at $PWD/fs" $LB backup $disk
+        ends 3 "mounted read-write at $PWD/fs" $LB backup $disk
         ends 3 'in use' unshare --mount sh -c "umount fs; $LB backup $disk"
         cat > config <<-END
 		[job.frozen]
@@ -207,8 +207,8 @@ fn bytes_that_would_be_of_no_use_on_a_device_are_refused_before_any_is_written()
             for device in $small $large; do
                 printf 'label: %s\n,1M\n' $label | sfdisk -q --no-reread --no-tell-kernel --wipe always $device
             done
-            $LB backup $small; ends 1 'table .* sectors of 512 bytes' onto $new_large; untouched $new_large
-            $LB backup $large; ends 1 'table .* sectors of 4096 bytes' onto $new_small; untouched $new_small
+            $LB backup $small; ends 1 'table .* requires 512-byte sectors' onto $new_large; untouched $new_large
+            $LB backup $large; ends 1 'table .* requires 4096-byte sectors' onto $new_small; untouched $new_small
             onto $new_large; sfdisk -d $new_large | grep -q start=; blkdiscard -fz $new_large
         done
         truncate -s 8M file; mkfs.ext4 -q -b 1024 file; $LB backup ./file
@@ -218,10 +218,10 @@ fn bytes_that_would_be_of_no_use_on_a_device_are_refused_before_any_is_written()
         echo > a.ovf; tar -cf a.ova a.ovf; $LB backup ./a.ova; ends 1 'OVA archive' onto $new_small; untouched $new_small
         echo 'DROP TABLE t;' > dump; $LB backup ./dump; ends 1 'is text' onto $new_small
         printf 'PK\3\4' > zip; $LB backup ./zip; ends 1 'zip archive' onto $new_small
-        truncate -s 4M file; $LB backup ./file; ends 1 'cut short' onto $new_small
+        truncate -s 4M file; $LB backup ./file; ends 1 'is truncated' onto $new_small
         for label in gpt dos; do
             rm file; truncate -s 8M file; printf 'label: %s\n,5M\n' $label | sfdisk -q file
-            truncate -s 4M file; $LB backup ./file; ends 1 'cut short' onto $new_small; untouched $new_small
+            truncate -s 4M file; $LB backup ./file; ends 1 'is truncated' onto $new_small; untouched $new_small
         done
         cat image > $large; $LB backup $large; blkdiscard -fz $small; cat image > $small; $LB backup $small
         onto $new_large; cmp $small $new_large";

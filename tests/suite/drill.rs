@@ -118,7 +118,7 @@ fn without_privileges_a_drill_still_reads_what_its_owner_may_not() {
         unprivileged.envs(drill.get_envs().filter_map(|(name, value)| Some((name, value?))));
         let run = finish(unprivileged);
         assert_eq!(run.status, Some(0), "{run:?}");
-        assert!(run.stdout.contains("extended attributes, which only root restores"), "{run:?}");
+        assert!(run.stdout.contains("extended attributes, which only root can restore"), "{run:?}");
     }
     assert_eq!(fs::read_dir(world.path("scratch")).unwrap().count(), 0, "nothing is left");
 }
@@ -264,7 +264,7 @@ fn the_next_drill_removes_what_a_killed_one_left() {
     killed.wait().unwrap();
     assert_eq!(fs::read_dir(&scratch).unwrap().count(), 1);
     let next = drill(&world, &[]);
-    assert!(next.status == Some(0) && next.stderr.contains("an interrupted drill had left"), "{next:?}");
+    assert!(next.status == Some(0) && next.stderr.contains("an interrupted drill left behind"), "{next:?}");
 }
 
 #[test]

@@ -219,7 +219,7 @@ fn on_ext4_spares_lie_far_from_their_objects_and_a_bad_inode_costs_no_file() {
             for inode in $inodes; do debugfs -w -R "clri <$inode>" image; done
             mount -o loop,ro image odd; rm -r cache state
             ends 0 $LB restore latest:$PWD/src -t back; diff -r src back
-            ends 4 $LB check; grep '3 findings of damage, which can be mended' out"#,
+            ends 4 $LB check; grep '3 findings of damage, which can be repaired' out"#,
         );
     }
 }

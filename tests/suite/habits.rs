@@ -52,7 +52,7 @@ fn a_repository_works_whatever_the_server_does_with_conditions() {
         let site = Site::new(&fake);
         let init = site.run(&["init", "--recipient", &site.recipient]);
         assert_eq!(init.status, Some(0), "{conditions:?} {init:?}");
-        let is_told = init.stderr.contains("only one host at a time may collect garbage");
+        let is_told = init.stderr.contains("only one host at a time may prune");
         assert_eq!(is_told, conditions != Conditions::Honoured, "{conditions:?} {init:?}");
         let again = site.run(&["init", "--recipient", &site.recipient]);
         assert!(again.status == Some(1) && again.stderr.contains("already"), "{conditions:?} {again:?}");

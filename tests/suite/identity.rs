@@ -302,7 +302,7 @@ fn a_quarter_of_the_files_that_turn_into_noise_behind_their_sizes_and_times_mark
         fs::write(path(number), noise(3000, number)).unwrap();
         fs::File::open(path(number)).unwrap().set_modified(time).unwrap();
     }
-    assert!(site.ends(0, "backup files").stderr.contains("5 files were replaced by noise"));
+    assert!(site.ends(0, "backup files").stderr.contains("5 files were replaced by random-looking data"));
     assert!(site.ends(0, "snapshots --json").stdout.contains("\"suspicion\":\"disguised\""));
     (0..2).for_each(|_| drop(site.ends(0, "backup files")));
     assert!(site.ends(0, "forget --keep-last 1 --prune").stdout.contains("before a mass change"));

@@ -257,7 +257,7 @@ fn relative_paths_lie_where_they_were_and_an_import_never_stands_for_a_backup() 
     assert!(world.path("out1/dir/excluded").exists() && run.stderr.contains("--delete"), "{run:?}");
     let plan = world.run(&["rescue", "web1", "--target", "new", "--dry-run"]);
     let imported = &report["snapshots"][1]["snapshot"].as_str().unwrap()[..8];
-    assert!(plan.stderr.contains("passed over") && !plan.stdout.contains(imported), "{plan:?}");
+    assert!(plan.stderr.contains("are skipped for") && !plan.stdout.contains(imported), "{plan:?}");
 }
 
 #[test]

@@ -190,7 +190,7 @@ fn a_second_rescue_leaves_databases_alone_that_are_in_use_since_and_restores_the
     let expect_left = || {
         let run = rescue();
         assert_eq!(run.status, Some(0), "{run:?}");
-        assert!(run.stdout.contains("databases in use since an earlier rescue stay"), "{run:?}");
+        assert!(run.stdout.contains("databases in use since an earlier rescue were left"), "{run:?}");
         for file in [&file, &plain] {
             assert!(run.stdout.contains(text(&there(file))), "{run:?}");
             assert_eq!(ask(&there(file), "SELECT sum(a) FROM t"), "3");

@@ -102,7 +102,7 @@ fn lists_of_patterns_leave_out_the_same_however_they_were_saved() {
         check(&world, file, text, PASTED, "4 false", || {
             let said = left(more);
             let is_any_saved = [".key", ".txt"].iter().any(|end| said.ends_with(end));
-            format!("{} {is_any_saved}", said.matches("blanks around it").count())
+            format!("{} {is_any_saved}", said.matches("whitespace around it").count())
         });
     }
 }

@@ -120,7 +120,7 @@ fn a_mistyped_job_is_never_taken_for_a_path() {
     }
     for (word, is_warned) in [("./source", false), ("source", true)] {
         let run = run(&world, &["backup", word]);
-        assert_eq!((run.status, run.stderr.contains("taken as a path")), (Some(0), is_warned), "{run:?}");
+        assert_eq!((run.status, run.stderr.contains("treated as a path")), (Some(0), is_warned), "{run:?}");
     }
     assert_eq!(world.objects("snapshots").len(), 2);
 }

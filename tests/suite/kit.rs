@@ -246,6 +246,6 @@ fn a_check_publishes_what_has_changed_and_says_where_it_cannot() {
 
     fs::write(&file, text.replace("identity_file", "# identity_file")).unwrap();
     let run = site.ok(&["config", "check"]);
-    assert!(run.stderr.contains("`lifeboat config publish` puts it there"), "{run:?}");
+    assert!(run.stderr.contains("run `lifeboat config publish` to store it"), "{run:?}");
     assert_eq!(versions(), 2);
 }

@@ -91,12 +91,12 @@ fn any_two_of_three_shares_open_a_kit_and_one_does_not() {
     let answers = [mistyped.as_str(), &typed[0], &typed[0], &typed[2]];
     let run = on_a_terminal(&site.world.sandbox.command(&["kit", "test"]), " of 2: ", &answers);
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(run.stdout.contains("mistyped") && run.stdout.contains("typed already"), "{run:?}");
+    assert!(run.stdout.contains("mistyped") && run.stdout.contains("already entered"), "{run:?}");
 
     fs::write(site.world.path("shares"), shares[1].replace('\n', " ")).unwrap();
     let run = site.run(&["kit", "test", "--shares-file", "shares"]);
     assert_eq!(run.status, Some(12), "{run:?}");
-    assert!(run.stderr.contains("2 different shares are needed, and there are 1"), "{run:?}");
+    assert!(run.stderr.contains("2 different shares are needed, but got only 1"), "{run:?}");
     fs::write(site.world.path("shares"), shares.join("\n")).unwrap();
     site.ok(&["kit", "test", "--shares-file", "shares"]);
     fs::write(site.world.path("shares"), format!("{}\n{mistyped}", shares[1])).unwrap();
@@ -208,7 +208,7 @@ fn after_a_kit_every_command_opens_the_repository_though_the_old_key_is_lost() {
     assert_eq!(refused.status, Some(12), "{refused:?}");
     assert!(refused.stderr.contains(key.to_str().unwrap()), "{refused:?}");
     assert!(
-        refused.stderr.contains("hint: give another key") && refused.stderr.contains("_FILE"),
+        refused.stderr.contains("hint: specify another key") && refused.stderr.contains("_FILE"),
         "{refused:?}"
     );
     let mut command = new.command(&["snapshots"]);
@@ -246,7 +246,7 @@ fn status_says_when_the_kit_is_older_than_configuration_or_keys() {
     assert_eq!(complaint(&site), None);
     let file = site.world.path(".config/lifeboat/lifeboat.toml");
     fs::write(&file, fs::read_to_string(&file).unwrap() + "[contact.ben]\nchannels = ['chat']\n").unwrap();
-    assert!(complaint(&site).unwrap().contains("older than the configuration"));
+    assert!(complaint(&site).unwrap().contains("changed after the kit"));
 
     let slots = || site.world.objects("keys").len();
     let before = slots();

@@ -52,7 +52,7 @@ fn a_kit_follows_a_new_passphrase_and_is_spoiled_by_the_removal_of_its_key() {
     expect_agreement(&site, "new", false);
     // Another machine knows a kit's slot by its label.
     let foreign = site.world.run(&["key", "remove", "kit", "--not-stolen"]);
-    assert!(foreign.stderr.contains("a kit that another machine has made"), "{foreign:?}");
+    assert!(foreign.stderr.contains("a kit created on another machine"), "{foreign:?}");
 }
 
 #[test]

@@ -189,7 +189,7 @@ fn a_lost_pack_is_known_before_anything_is_written_and_a_new_copy_is_found() {
     }
     as_new_machine(&world);
     let planned = world.run(&["restore", "latest@host1", "--target", "out", "--dry-run"]);
-    assert!(format!("{planned:?}").contains("it is lost"), "{planned:?}");
+    assert!(format!("{planned:?}").contains("is lost: no pack"), "{planned:?}");
 
     fs::create_dir(world.path("parts")).unwrap();
     contents

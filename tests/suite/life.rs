@@ -693,7 +693,7 @@ fn a_replaced_snapshot_returns_if_its_data_does() {
         assert!(ids(&world).len() == 3 && ids(&world) != before);
         fs::rename(world.path("away"), &pack).unwrap();
         let run = world.run(&[command]);
-        assert!(run.status == Some(0) && run.stderr.contains("whose data is back"), "{run:?}");
+        assert!(run.status == Some(0) && run.stderr.contains("available again"), "{run:?}");
         assert_eq!((world.run(&["prune"]).status, ids(&world)), (Some(0), before.clone()));
         assert_eq!(world.run(&["restore", &before[0], "--target", "out"]).status, Some(0));
     }
@@ -878,7 +878,7 @@ fn repair_ends_with_4_while_the_record_of_a_snapshot_is_lost() {
     fs::remove_file(record(&all[1])).unwrap();
     assert_eq!(world.run(&["repair"]).status, Some(4));
     fs::write(record(&all[0]), "rot").unwrap();
-    assert!(world.run(&["forget", &all[0][..8]]).stderr.contains("give its whole id"));
+    assert!(world.run(&["forget", &all[0][..8]]).stderr.contains("specify its full id"));
 }
 
 #[test]
@@ -889,7 +889,7 @@ fn a_new_epoch_record_forgets_no_loss_and_follows_neither_a_rollback_nor_junk() 
     assert_eq!(world.run(&["forget", &all[0], "--prune"]).status, Some(0));
     let (epochs, aside) = (world.path("repo/epochs"), world.path("aside"));
     fs::rename(&epochs, &aside).unwrap();
-    for (junk, why) in [("00000001", "older state"), ("99999997", "cannot have written")] {
+    for (junk, why) in [("00000001", "older state"), ("99999997", "was not written by lifeboat")] {
         fs::create_dir(&epochs).unwrap();
         fs::write(epochs.join(junk), "junk").unwrap();
         let run = world.run(&["repair", "--epochs"]);

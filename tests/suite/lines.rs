@@ -89,7 +89,7 @@ fn a_download_goes_on_from_the_byte_that_it_reached() {
     let mut bucket = Bucket::new(4 << 20);
     bucket.ok(&["backup", "source"]);
     let brought = bucket.cut_after(300_000);
-    assert!(bucket.restores().stderr.contains("retrying"));
+    assert!(bucket.restores().stderr.contains("resuming the download"));
     let first = brought.load(Ordering::Relaxed);
     assert!(first < 5 << 20, "{first} bytes were fetched for 4 MiB");
     bucket.ok(&["check", "--read-data"]);

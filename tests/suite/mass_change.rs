@@ -211,7 +211,7 @@ fn a_few_large_files_that_are_encrypted_mark_their_snapshot_and_the_list_names_t
     let short = |backup: &serde_json::Value| backup["snapshot"].as_str().unwrap()[..8].to_owned();
     let marked: Vec<&str> = listed.stdout.lines().filter(|line| line.contains(" !")).collect();
     assert!(marked.len() == 1 && marked[0].starts_with(&short(&bad)), "{listed:?}");
-    assert!(listed.stderr.contains(&format!("the last one before it is {}", short(&good))), "{listed:?}");
+    assert!(listed.stderr.contains(&format!("the last snapshot before it is {}", short(&good))), "{listed:?}");
 }
 
 #[test]
@@ -303,8 +303,8 @@ fn a_backup_that_is_sent_elsewhere_is_judged_there_and_leaves_no_problem() {
     elsewhere(&["init", "--recipient", &crate::keys::identity(&site.world, "key")]);
     elsewhere(&["backup", "www"]);
     write(&site, "letters/{}", 0..60, ciphertext);
-    assert!(elsewhere(&["backup", "www"]).stderr.contains("replaced by noise"));
-    assert!(!elsewhere(&["backup", "www"]).stderr.contains("replaced by noise"));
+    assert!(elsewhere(&["backup", "www"]).stderr.contains("replaced by random-looking data"));
+    assert!(!elsewhere(&["backup", "www"]).stderr.contains("replaced by random-looking data"));
     assert!(!site.ok(&["status", "--json"]).stdout.contains("mass-change"));
     assert_eq!(back_up(&site)["suspicion"], "incompressible");
 }

@@ -93,7 +93,7 @@ fn a_limit_that_cannot_be_kept_is_reported() {
         let mut command = world.sandbox.command(&["init", "--repo", limit, "--memory-limit", limit]);
         command.env("LIFEBOAT_PASSPHRASE", "correct horse battery staple");
         let run = crate::program::finish(command);
-        assert_eq!((run.status, run.stderr.contains("could not be kept")), (Some(0), is_reported), "{run:?}");
+        assert_eq!((run.status, run.stderr.contains("was exceeded")), (Some(0), is_reported), "{run:?}");
     }
 }
 

@@ -19,10 +19,10 @@ fn a_data_disk_that_has_survived_is_kept_with_its_database() {
         protect; printf '%s\n' '[[job.files.database]]' 'name = "app"' 'engine = "sqlite"' 'path = "/srv/app.db"' >> own/lifeboat.toml
         ends 0 inside --config $PWD/own/lifeboat.toml backup files; ends 0 inside backup /srv/orders
         echo today > root/srv/orders; burn; cksum $data > before
-        blank new 200M; onto 0; told "$data, KEPT"; told 'KEPT as found.*/srv'; told 'app, which has survived'
+        blank new 200M; onto 0; told "$data, KEPT"; told 'KEPT unchanged.*/srv'; told 'app, which has survived'
         mount ${disk}p1 seen; grep "^UUID=$(uuid ${data}p1) /srv " seen/etc/fstab; test -z "$(find seen/srv -type f)"; umount seen
         mount ${disk}p2 seen; test $(cat seen/file) = lost; umount seen
-        onto 3 --wipe --before 2999-01-01; told 'not put back to the time'; told '^partial.*half filled'; cksum $data | cmp - before
+        onto 3 --wipe --before 2999-01-01; told 'not rolled back to the'; told '^partial.*left it partly restored'; cksum $data | cmp - before
         wipefs -aq ${data}p1; onto 3 --wipe; mount ${disk}p1 seen; test $(cat seen/srv/orders) = yesterday
         told 'restored, but on this hardware'"#,
     );
@@ -38,7 +38,7 @@ fn a_saved_disk_that_has_survived_is_not_missed_and_swap_is_found_by_its_uuid() 
         protect; ends 0 inside --config $PWD/own/lifeboat.toml backup files --exclude /data
         umount root/data; ends 0 inside backup ${data}p1; burn; blank new 200M; onto 0; told "${data}p1, which has survived"
         mount ${disk}p1 seen; test -d seen/data; grep -x RESUME=UUID=$swap seen/$resume; umount seen
-        onto 3 --wipe --before 2999-01-01; told "${data}p1 .*not put back to the time""#,
+        onto 3 --wipe --before 2999-01-01; told "${data}p1 .*not rolled back to the""#,
     );
 }
 
@@ -97,7 +97,7 @@ fn several_file_systems_shrink_onto_a_disk_with_large_sectors() {
         r#"machine 'label: dos\nstart=63, size=400001, type=83\nstart=409598, type=5\nstart=409600, size=400003, type=83' 400M
         add 5 /srv; (cd root/srv && seq 3000 | xargs touch); protect; burn
         blank small 130M; onto 2; told 'too small'; test -z "$(wipefs $disk)"
-        blank new 190M --sector-size 4096; onto 3; told '^smaller */srv'; told 'a BIOS does not start'; test $(grep -c ^partial told) = 2
+        blank new 190M --sector-size 4096; onto 3; told '^smaller */srv'; told 'a BIOS cannot boot'; test $(grep -c ^partial told) = 2
         sfdisk --verify $disk; e2fsck -fn ${disk}p1; mount ${disk}p5 seen; test -e seen/3000"#,
     );
 }
@@ -112,9 +112,9 @@ fn a_new_card_takes_the_place_of_the_old_or_the_rescue_says_that_none_does() {
         echo '[{"ifname":"ens3","link_type":"ether","address":"'$old'",
             "addr_info":[{"family":"inet","local":"192.0.2.10","prefixlen":24,"scope":"global"}]}]' > root/cards
         stand_in /bin/ip 'case "$*" in *address*) cat /cards ;; esac'; protect; burn; blank new 200M
-        cards; onto 2 --interface ens4=$new; told 'old cards are .ens3'; onto 3; told 'no network card takes the place of ens3'
+        cards; onto 2 --interface ens4=$new; told 'OLD must be one of .ens3'; onto 3; told 'no network interface replaces ens3'
         cards eno1=52:54:00:00:00:01 eno2=$new; onto 0 --wipe --interface ens3=eno2
-        told "^card *ens3 $old, 192.0.2.10/24 *eno2 $new"; told '/etc/licence still names'
+        told "^card *ens3 $old, 192.0.2.10/24 *eno2 $new"; told '/etc/licence still refers to'
         mount ${disk}p1 seen; grep $new seen/etc/netplan/50*; grep $new seen/etc/systemd/network/10-lifeboat-ens3.link
         for n in $(seq 20); do grep -x ". $n $new" seen/etc/netplan/$n.yaml; done"#,
     );
@@ -144,7 +144,7 @@ fn without_any_kernel_no_kit_boots_and_a_scheduled_drill_rebuilds_outside_the_gu
         sed -i 's/^.job.files.$/&\nschedule = "hourly"\nboot_every = "30d"/' own/lifeboat.toml
         $LB $own schedule list > told || :; told 'drill-boot-main'
         burn; [ ! -d /lib/modules ] || mount -t tmpfs none /lib/modules
-        ends 4 $LB drill --boot --boot-timeout 1s --dir .; told 'run as root here'; told 'rebuilt by the drilling machine'"#,
+        ends 4 $LB drill --boot --boot-timeout 1s --dir .; told 'run as root on this machine'; told 'rebuilt by the drilling machine'"#,
     );
 }
 

@@ -208,7 +208,7 @@ fn a_sandbox_is_not_put_where_something_is_and_two_runs_do_not_meet() {
     fs::write(world.path("sandbox/precious"), "x").unwrap();
     let run = world.run(&["plan", "apply", id(&plan)]);
     assert_eq!(run.status, Some(1), "{run:?}");
-    assert!(run.stderr.contains("no longer fits"), "{run:?}");
+    assert!(run.stderr.contains("is out of date"), "{run:?}");
     let run = world.run(&["plan", "apply", id(&plan), "--accept-changes"]);
     assert_eq!(run.status, Some(1), "{run:?}");
     assert!(run.stderr.contains("is not empty"), "{run:?}");

@@ -121,7 +121,7 @@ fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
     let apply = |id: &str, confirm: &str| world.run(&["plan", "apply", id, "--confirm", confirm]);
 
     let run = built(&world, &plan_file(&world, &captured, "serial:NO-SUCH-DISK", "")).unwrap_err();
-    refused(&run, 1, "no disk here has this identity", &disk, &empty);
+    refused(&run, 1, "no disk on this machine has this identity", &disk, &empty);
     let protect = format!("protect = [{to:?}]");
     let run = built(&world, &plan_file(&world, &captured, &to, &protect)).unwrap_err();
     refused(&run, 2, "protect", &disk, &empty);
@@ -131,9 +131,9 @@ fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
     let mut command = world.command(&["plan", "apply", &id]);
     command.stdin(std::process::Stdio::null());
     let run = crate::program::finish(command);
-    refused(&run, 13, "nobody has confirmed", &disk, &empty);
+    refused(&run, 13, "was not confirmed", &disk, &empty);
     let run = apply(&id, "/dev/loop99");
-    refused(&run, 13, "nobody has confirmed", &disk, &empty);
+    refused(&run, 13, "was not confirmed", &disk, &empty);
     if has_script() {
         // At a terminal, only its name will do, and three mistakes are enough.
         let typed = ["yes", "/dev/sda", ""];
@@ -146,7 +146,7 @@ fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
     sh(&format!("mkfs.ext4 -q {to}"));
     let filled = disk.mark();
     let run = apply(&id, &to);
-    refused(&run, 1, "it holds ext4 data", &disk, &filled);
+    refused(&run, 1, "it contains ext4 data", &disk, &filled);
 
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("#WIPE", "wipe = true")).unwrap();
@@ -195,7 +195,7 @@ fn a_disk_that_is_another_or_smaller_than_it_was_is_not_touched() {
     std::mem::forget(disk);
     let before = swapped.mark();
     let run = world.run(&["plan", "apply", &id, "--confirm", &to]);
-    refused(&run, 1, "no longer fits", &swapped, &before);
+    refused(&run, 1, "is out of date", &swapped, &before);
     let run = world.run(&["plan", "apply", &id, "--confirm", &to, "--accept-changes"]);
     refused(&run, 1, "when the plan was built", &swapped, &before);
 }
@@ -226,7 +226,7 @@ fn the_disk_that_holds_the_repository_is_not_touched() {
     sh(&format!("umount {}", new.display()));
     for run in runs {
         assert_eq!(run.status, Some(1), "{run:?}");
-        assert!(run.stderr.contains("it holds") && run.stderr.contains("moved"), "{run:?}");
+        assert!(run.stderr.contains("it contains") && run.stderr.contains("moved"), "{run:?}");
     }
 }
 
@@ -260,7 +260,7 @@ fn a_disk_is_found_by_its_number_wherever_it_is_plugged_in_and_two_of_one_number
         |serials: &[(&Loop, &str)]| with_serials(&world, serials, &["plan", "build", &file, "--json"]);
     let twins = build(&[(&one, "TWIN-7"), (&other, "TWIN-7")]);
     assert_eq!(twins.status, Some(1), "{twins:?}");
-    assert!(twins.stderr.contains("all have this identity, so it is unclear which is meant"), "{twins:?}");
+    assert!(twins.stderr.contains("all have this identity, so it is ambiguous"), "{twins:?}");
     assert!(twins.stderr.contains(&one.device) && twins.stderr.contains(&other.device), "{twins:?}");
 
     let built = build(&[(&one, "TWIN-7"), (&other, "OTHER-8")]);
@@ -274,7 +274,7 @@ fn a_disk_is_found_by_its_number_wherever_it_is_plugged_in_and_two_of_one_number
     // Since then a twin appeared.
     let run = apply(&[(&one, "TWIN-7"), (&other, "TWIN-7")], "serial:TWIN-7");
     assert_eq!(run.status, Some(1), "{run:?}");
-    assert!(run.stderr.contains("it is unclear which is meant"), "{run:?}");
+    assert!(run.stderr.contains("it is ambiguous"), "{run:?}");
     assert!(one.mark() == empty && other.mark() == empty);
     // They were swapped: the node that it had confirms nothing, and the number finds it at the other.
     let swapped = [(&one, "OTHER-8"), (&other, "TWIN-7")];

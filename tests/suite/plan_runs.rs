@@ -133,7 +133,7 @@ fn a_run_is_signed_and_tampering_with_it_is_found_wherever_it_happens() {
     let told = found("another time", &kept, &|text| {
         text.replacen("\"outcome\":\"done\"", "\"outcome\":\"partial\"", 1)
     });
-    assert!(told.contains("is not the one that was signed"), "{told}");
+    assert!(told.contains("differs from the signed copy"), "{told}");
     found("no record", &kept, &|_| "{}".to_owned());
 
     // A whole past that was made up: the chain of hashes holds, the signature does not go along.
@@ -225,8 +225,8 @@ fn a_session_that_could_not_be_signed_is_told_apart_from_tampering() {
         verified.status == Some(4) && verified.stdout.contains("session 2 was never signed"),
         "{verified:?}"
     );
-    assert!(verified.stdout.contains("session 1 agrees with the journal here up to line"), "{verified:?}");
-    assert!(!verified.stdout.contains("is not the one that was signed"), "{verified:?}");
+    assert!(verified.stdout.contains("session 1 matches the local journal up to line"), "{verified:?}");
+    assert!(!verified.stdout.contains("differs from the signed copy"), "{verified:?}");
 }
 
 /// A plan file for the system below `machine`.

@@ -249,11 +249,11 @@ fn a_verification_that_fails_says_what_was_expected_and_what_was_found() {
     let (status, record) = shop.apply(&id, &[]);
     assert_eq!((status, &record["outcome"]), (Some(3), &"partial".into()), "{record}");
     for (id, says) in [
-        ("count/verify-sql", &["SELECT count(*) FROM account", "answered \"100\", not \"99\""][..]),
+        ("count/verify-sql", &["SELECT count(*) FROM account", "returned \"100\", not \"99\""][..]),
         ("table/verify-sql", &["relation \"nothing\" does not exist"]),
-        ("status/verify-http", &["answered with status 503, not 200 to 299", "out of order"]),
-        ("body/verify-http", &["answered \"balance 10000", "without \"balance 1\\n\""]),
-        ("port/verify-port", &["nothing answers at 127.0.0.1 port 8081"]),
+        ("status/verify-http", &["returned status 503, not 200 to 299", "out of order"]),
+        ("body/verify-http", &["returned \"balance 10000", "does not contain \"balance 1\\n\""]),
+        ("port/verify-port", &["cannot connect to 127.0.0.1 port 8081"]),
         ("file/verify-file", &["/nothing"]),
         ("idle/verify-unit", &["systemctl", "status 1"]),
     ] {
@@ -267,7 +267,7 @@ fn a_verification_that_fails_says_what_was_expected_and_what_was_found() {
     let id = shop.build(&shop.plan_file("halting", "", &halting));
     let done = run(&shop.world, &["plan", "apply", &id]);
     assert_eq!(done.status, Some(1), "{done:?}");
-    assert!(done.stdout.contains("answered \"10000\", not \"10001\""), "{done:?}");
+    assert!(done.stdout.contains("returned \"10000\", not \"10001\""), "{done:?}");
     assert!(!shop.world.path("sandbox").exists());
 }
 

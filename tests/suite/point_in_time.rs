@@ -43,7 +43,7 @@ fn every_kind_of_target_is_reached_exactly_on_both_sides_of_a_fork() {
     assert_eq!(report["recovery"]["last_transaction"]["xid"].to_string(), xid, "{report}");
     assert_eq!(pg.recover(&["--at", &position]).0, ids(&first[..7]));
     assert_eq!(pg.recover(&["--at", "before_upgrade"]).0, ids(&first[..9]));
-    pg.refuses(&["--at", &early[0].1], 2, "reaches back to");
+    pg.refuses(&["--at", &early[0].1], 2, "earliest recovery point is");
     pg.refuses(&["--at", &first[20].1], 2, "--at latest");
     pg.refuses(&["--at", "before_lunch"], 2, "\"before_upgrade\"");
 
@@ -117,7 +117,7 @@ fn only_the_end_of_the_log_passes_for_its_end() {
     assert_eq!(fs::read(&object).unwrap(), stored, "the same segment twice changes nothing");
     let other = pg.dir.join(&middle);
     fs::write(&other, [&original[..9000], b"x", &original[9001..]].concat()).unwrap();
-    assert!(pg.ends(1, &["wal", "push", text(&other)]).stderr.contains("other contents"));
+    assert!(pg.ends(1, &["wal", "push", text(&other)]).stderr.contains("different contents"));
     fs::write(&other, &original[..9000]).unwrap();
     pg.ends(2, &["wal", "push", text(&other)]);
 

@@ -143,7 +143,7 @@ fn what_is_destroyed_is_named_and_the_rest_comes_back() {
         });
     }
     locked.wipe();
-    assert!(locked.ends(4, "recover --apply").stdout.contains("NOT EVERYTHING IS BACK"));
+    assert!(locked.ends(4, "recover --apply").stdout.contains("NOT EVERYTHING WAS RECOVERED"));
 
     locked.ends(0, &format!("forget {lost}"));
     assert_eq!(
@@ -199,7 +199,7 @@ fn a_rescue_takes_the_original_of_what_a_thief_has_rewritten_and_a_silenced_host
     locked.ends(0, &resume);
     locked.ends(0, &format!("rescue --before {clean} --target back"));
     locked.assert_is_back("back");
-    locked.ends(0, warned.split_once("made that: lifeboat ").unwrap().1.lines().next().unwrap());
+    locked.ends(0, warned.split_once("rewrote it: lifeboat ").unwrap().1.lines().next().unwrap());
     locked.ends(0, "forget --keep-last 1 --prune");
     locked.ends(0, "rescue --target newest");
     locked.assert_is_back("newest");
@@ -232,7 +232,7 @@ fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
     let is_left = locked.fake.bucket(|bucket| bucket.objects.contains_key(&earlier.unwrap()));
     assert!(swept.status == Some(0) && !is_left, "{swept:?}");
     let recovered = locked.ends(4, "recover --apply");
-    assert!(recovered.stderr.contains("holds another repository"), "{swept:?} {recovered:?}");
+    assert!(recovered.stderr.contains("contains a different repository"), "{swept:?} {recovered:?}");
 }
 
 #[test]
@@ -343,7 +343,7 @@ fn a_pack_that_was_replaced_for_good_is_found_by_the_proof() {
         let largest = bodies.max_by_key(|body| body.len()).unwrap();
         *largest = noise(largest.len(), 2);
     });
-    assert!(locked.ends(4, "recover --apply").stdout.contains("NOT EVERYTHING IS BACK"));
+    assert!(locked.ends(4, "recover --apply").stdout.contains("NOT EVERYTHING WAS RECOVERED"));
 }
 
 #[test]
@@ -362,7 +362,7 @@ fn a_protected_snapshot_that_cannot_come_back_is_a_loss_unless_its_owner_gave_it
     }
     let gone = packs.iter().find(|key| !locked.keys("packs/").contains(key)).unwrap();
     locked.fake.bucket(|bucket| bucket.objects.remove(gone));
-    assert!(locked.ends(4, "recover --apply").stdout.contains("includes a protected one"));
+    assert!(locked.ends(4, "recover --apply").stdout.contains("includes a protected snapshot"));
     locked.ends(0, &format!("recover --apply --as-of {}", locked.moment()));
 }
 

@@ -233,7 +233,7 @@ fn a_disk_without_room_for_both_layouts_keeps_the_old_one() {
     let history = History::of(6);
     let script = r#"mv repo saved; mkdir repo; mount -t tmpfs -o size=40m none repo; cp -a saved/. repo
         mount -o remount,size=$(($(du -sk repo | cut -f1) + 1000))k repo
-        $1 prune 2>said; grep 'too little room' said; diff -r saved/packs repo/packs; test -s repo/tmp/reserve
+        $1 prune 2>said; grep 'not have enough space' said; diff -r saved/packs repo/packs; test -s repo/tmp/reserve
         mount -o remount,size=400m repo
         $1 prune | grep regrouped; $1 check --read-data"#;
     in_namespace(&history.world, script);

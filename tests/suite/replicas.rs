@@ -219,7 +219,7 @@ fn what_only_a_replica_that_is_away_has_is_not_called_lost() {
     fs::remove_dir_all(world.path("state")).unwrap();
     world.lose("b");
     let pruned = world.expect(14, &["prune"]);
-    assert!(pruned.stderr.contains("replica b is out of reach"), "{pruned:?}");
+    assert!(pruned.stderr.contains("replica b is unreachable"), "{pruned:?}");
     let again = world.expect(6, &["backup", "sample"]);
     assert!(!again.stderr.contains("missing or damaged"), "{again:?}");
     world.assert_restores("restored");
@@ -440,7 +440,7 @@ fn an_empty_directory_where_a_replica_should_be_takes_no_part() {
     fs::create_dir(world.path("a")).unwrap();
     world.add_file("later");
     let run = world.expect(6, &["backup", "sample"]);
-    assert!(run.stderr.contains("there is no repository in it"), "{run:?}");
+    assert!(run.stderr.contains("it contains no repository"), "{run:?}");
     assert!(world.objects("a").is_empty());
     fs::remove_dir_all(world.path("a")).unwrap();
     world.bring_back("a");
@@ -458,7 +458,7 @@ fn another_repository_in_the_place_of_a_replica_takes_no_part() {
     fs::rename(world.path("stranger"), world.path("b")).unwrap();
     let before = world.objects("b");
     let run = world.expect(6, &["backup", "sample"]);
-    assert!(run.stderr.contains("it holds another repository"), "{run:?}");
+    assert!(run.stderr.contains("it contains another repository"), "{run:?}");
     assert_eq!(world.objects("b"), before);
 }
 
@@ -930,7 +930,7 @@ fn a_replica_whose_directory_is_empty_or_gone_does_not_count_as_one_that_has_eve
         fs::create_dir(world.path(name)).unwrap();
     }
     let run = world.expect(1, &["backup", "sample"]);
-    assert!(run.stderr.contains("there is no repository in it") && !run.stderr.contains("()"), "{run:?}");
+    assert!(run.stderr.contains("it contains no repository") && !run.stderr.contains("()"), "{run:?}");
 }
 
 #[test]
@@ -968,7 +968,7 @@ fn a_replica_that_cannot_be_read_or_has_something_alone_is_not_given_up() {
     world.expect(0, &["backup", "sample"]);
     world.lose("a");
     let run = world.expect(1, &["replica", "remove", "a"]);
-    assert!(run.stderr.contains("a cannot be read, and may have the only copy of something"), "{run:?}");
+    assert!(run.stderr.contains("a cannot be read, and may have the only copy of an object"), "{run:?}");
     assert!(!run.stdout.contains("Next"), "{run:?}");
     world.bring_back("a");
     let pack = world.objects("a").into_iter().find(|object| object.starts_with("packs")).unwrap();
@@ -979,7 +979,7 @@ fn a_replica_that_cannot_be_read_or_has_something_alone_is_not_given_up() {
     assert!(run.stdout.contains("1 object is only in a") && !run.stdout.contains("Next"), "{run:?}");
     world.expect(0, &["replica", "sync", "--from", "a"]);
     let run = world.expect(0, &["replica", "remove", "a"]);
-    assert!(run.stdout.contains("Next: take a out"), "{run:?}");
+    assert!(run.stdout.contains("Next: remove a from"), "{run:?}");
 }
 
 #[test]
@@ -1020,7 +1020,7 @@ fn nobody_claims_to_know_what_a_lost_replica_has() {
         let words: Vec<&str> = row.split_whitespace().collect();
         assert_eq!(words[1..6], ["required", "down", "?", "?", "?"], "{run:?}");
     }
-    assert!(run.stdout.contains("cannot be judged while b and c cannot be reached"), "{run:?}");
+    assert!(run.stdout.contains("cannot be evaluated while b and c cannot be reached"), "{run:?}");
     assert!(!run.stdout.contains("lost"), "{run:?}");
     let told = world.json(6, &["replica", "status", "--json"]);
     assert!(told["replicas"][0]["extra"].as_array().unwrap().is_empty(), "{told}");
@@ -1144,7 +1144,7 @@ fn a_snapshot_that_a_single_replica_has_left_outlives_every_attempt_to_prune_wit
     world.bring_back("a");
     world.refill_without("b", "c");
     let run = world.expect(14, &["forget", "latest~1", "--prune"]);
-    assert!(run.stderr.contains("replica c is out of reach"), "{run:?}");
+    assert!(run.stderr.contains("replica c is unreachable"), "{run:?}");
     world.expect(14, &["prune", "--dry-run"]);
     let run = world.expect(2, &["prune", "--repo", "./a", "--identity", "identity"]);
     assert!(run.stderr.contains("--repo main"), "{run:?}");

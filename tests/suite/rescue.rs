@@ -263,7 +263,7 @@ fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
         let run = lost.run(&words);
         assert_eq!(run.status, Some(0), "{run:?}");
         for database in again {
-            let told = format!("database {database} was loaded before, and compared again");
+            let told = format!("database {database} was already loaded, and has been compared again");
             assert!(run.stderr.contains(&told), "{told}: {run:?}");
         }
         assert!(run.stdout.contains("3 database dumps (602 rows"), "{run:?}");
@@ -293,7 +293,7 @@ fn databases_of_two_hosts_that_would_meet_in_one_server_are_named_before_anythin
     pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = lost.path("new");
     let words = ["rescue", "db1", "db2", "--target", text(&target)];
-    let clash = "db1/shop has a database shop for the same server, and comes first";
+    let clash = "db1/shop also has a database shop for the same server, and is loaded first";
     let shown = lost.run(&[&words[..], &["--dry-run"]].concat());
     assert!(shown.stdout.contains(&format!("MISSING   db2/other: other: {clash}")), "{shown:?}");
     let run = lost.run(&[&words[..], &["--confirm", &this_machine()]].concat());
@@ -376,7 +376,7 @@ fn a_newer_database_file_stays_until_the_command_that_is_shown_replaces_it() {
 }
 
 fn replace_as_told(rescue: &Run, run: impl Fn(&[&str]) -> Run) {
-    for line in rescue.stderr.lines().skip_while(|line| !line.contains("LOSE what it has")).skip(1) {
+    for line in rescue.stderr.lines().skip_while(|line| !line.contains("LOSE its current")).skip(1) {
         let replaced = run(&line.split_whitespace().skip(1).collect::<Vec<_>>());
         assert_eq!(replaced.status, Some(0), "{line}: {replaced:?}");
     }

@@ -79,7 +79,7 @@ fn without_its_state_a_rescue_names_the_database_that_is_missing_and_the_command
     fs::remove_dir_all(world.path("state")).unwrap();
     let again = rescue(&world, 3);
     let told = again.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(told.contains("already has intact,") && told.contains("the server lacks ledger"), "{again:?}");
+    assert!(told.contains("already has intact,") && told.contains("the server is missing ledger"), "{again:?}");
     let command = again.stderr.lines().find_map(|line| line.strip_prefix("  lifeboat ")).unwrap();
     assert_eq!(run(&world, &command.split(' ').collect::<Vec<_>>()).status, Some(0), "{command}");
     assert_eq!(pg_ask(&server.dir, "ledger", "TABLE t"), "7");

@@ -148,7 +148,7 @@ fn in_place_latest_never_means_another_machine() {
     back_up("another's", &["--host", "web1"]);
     let (status, text, told) = restore("latest", &[]);
     assert_eq!((status, text.as_str()), (Some(2), "broken"), "{told}");
-    assert!(told.contains("of web1, but this host is ") && told.contains("write latest@web1"), "{told}");
+    assert!(told.contains("of web1, but this host is ") && told.contains("specify latest@web1"), "{told}");
     back_up("own", &[]);
     back_up("another's newest", &["--host", "web1"]);
     for (name, more, text) in [
@@ -234,7 +234,7 @@ fn a_whole_system_restored_below_another_directory_keeps_the_numbers_of_its_owne
     }
     assert_eq!(fs::read_to_string(world.path("owners")).unwrap(), "5113\n5026\n");
     let told = fs::read_to_string(world.path("told")).unwrap();
-    assert!(told.contains("owners are restored by number"), "{told}");
+    assert!(told.contains("owners are restored by numeric id"), "{told}");
 }
 
 #[test]

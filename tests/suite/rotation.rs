@@ -140,7 +140,7 @@ fn the_check_of_one_disk_does_not_hide_the_damage_on_another() {
     office.ends("disk remove disk-2", 0);
     assert!(!office.ends("status", 0).stdout.contains("disk-2"));
     office.swap("first", "second");
-    assert!(office.ends("backup files", 10).stderr.contains("given up"));
+    assert!(office.ends("backup files", 10).stderr.contains("was removed with"));
 }
 
 #[test]

@@ -522,7 +522,7 @@ fn serving_beyond_this_machine_takes_a_proxy_and_says_so() {
     let lacking = site.run(&["runbook", "serve", "--listen", "0.0.0.0:0", "--behind-proxy"]);
     assert!(lacking.status == Some(2) && lacking.stderr.contains("--public-url"), "{lacking:?}");
     let bad = site.run(&["runbook", "serve", "--public-url", "answers.example.com"]);
-    assert!(bad.status == Some(2) && bad.stderr.contains("beginning of a URL"), "{bad:?}");
+    assert!(bad.status == Some(2) && bad.stderr.contains("expected a base URL"), "{bad:?}");
     let clear =
         site.run(&["runbook", "link", "latest", "x", "--for", "ann", "--public-url", "http://a.example"]);
     assert!(clear.status == Some(2) && clear.stderr.contains("unencrypted"), "{clear:?}");
@@ -613,12 +613,12 @@ fn every_form_of_a_runbook_is_text_and_never_markup() {
         "[inputs.place]\ndefault = \"/srv\"\ndescription = \"where to\"\n[[step]]\nid = \"a\"\n\
          kind = \"manual\"\ninstruction = \"x\"\ntimeout = \"1h\"\n",
     );
-    assert!(show("tree").contains("--input place=…  where to; usually /srv"));
+    assert!(show("tree").contains("--input place=…  where to; default: /srv"));
     for (format, name) in [("markdown", "Olga \\<O\\>"), ("html", "Olga &lt;O&gt;")] {
         let shown = show(format);
         assert!(shown.contains(&format!("{name}, telephone +4917012345")), "{shown}");
         assert!(shown.contains("olga, oncall, one after the other"), "{shown}");
-        assert!(shown.contains("where to; usually /srv"), "{shown}");
+        assert!(shown.contains("where to; default: /srv"), "{shown}");
     }
 }
 

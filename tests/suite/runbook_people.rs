@@ -465,7 +465,7 @@ fn a_run_without_a_terminal_says_at_once_how_to_answer_and_whom_it_did_not_reach
     let mut child = site.spawn(&["runbook", "run", "asks", "--no-repository"]);
     // It says so while it waits, or the answer never comes.
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
-    let told = lines.find(|line| line.contains("  tell: NOT all done")).unwrap();
+    let told = lines.find(|line| line.contains("  tell: only PARTLY done")).unwrap();
     assert!(told.contains("anna was not notified by dead"), "{told}");
     let command = lines.find_map(|line| Some(line.split_once("lifeboat ")?.1.to_owned())).unwrap();
     site.ok(&command.split(' ').collect::<Vec<_>>());

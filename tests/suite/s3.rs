@@ -160,7 +160,7 @@ fn what_credentials_lack_is_said_at_once() {
     let mut command = bucket.command(&["snapshots"], OWNER);
     command.env_remove("AWS_ACCESS_KEY_ID").env_remove("AWS_SECRET_ACCESS_KEY");
     let run = finish(command);
-    assert!(run.status == Some(1) && run.stderr.contains("there are no credentials"), "{run:?}");
+    assert!(run.status == Some(1) && run.stderr.contains("no credentials found"), "{run:?}");
 }
 
 #[test]
@@ -277,8 +277,8 @@ fn where_nobody_listens_the_first_request_says_so_within_seconds() {
 fn a_url_with_credentials_or_a_mistake_is_refused_before_anything_is_asked() {
     let sandbox = Sandbox::new();
     for (url, said) in [
-        ("s3://id:secret@bucket", "credentials do not belong"),
-        ("s3://bucket?secret-access-key=hush", "credentials do not belong"),
+        ("s3://id:secret@bucket", "credentials are not allowed"),
+        ("s3://bucket?secret-access-key=hush", "credentials are not allowed"),
         ("s3://bucket?regoin=x", "did you mean `region`"),
     ] {
         let run = sandbox.run(&["snapshots", "--repo", url]);

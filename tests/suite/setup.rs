@@ -52,7 +52,7 @@ fn options_alone_set_a_machine_up_and_the_next_run_changes_nothing() {
     assert!(same.status == Some(0) && same.stderr.contains("nothing is missing"), "{same:?}");
     let refused = set_up(&machine, "elsewhere");
     assert_eq!(refused.status, Some(2), "{refused:?}");
-    assert!(refused.stderr.contains("already exists, and is not changed"), "{refused:?}");
+    assert!(refused.stderr.contains("already exists, and will not be changed"), "{refused:?}");
     assert_eq!(before, own(&machine));
 }
 
@@ -75,7 +75,7 @@ fn a_kit_that_was_deleted_and_a_repository_that_takes_nothing_are_missing() {
     fs::remove_file(&kit).unwrap();
     let run = machine.run(&["setup", "--new-passphrase-file", "kit.pass", "--yes"]);
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(run.stderr.contains("make the kit") && kit.exists(), "{run:?}");
+    assert!(run.stderr.contains("create the kit") && kit.exists(), "{run:?}");
     // Nobody, root included, can write into a file as if it were a directory.
     fs::rename(machine.path("repo/sessions"), machine.path("kept")).unwrap();
     fs::write(machine.path("repo/sessions"), "").unwrap();
@@ -122,7 +122,7 @@ fn a_failure_half_way_says_what_is_done_and_the_next_run_continues() {
     fs::write(machine.path("repo/somebody-elses"), "").unwrap();
     let failed = set_up(&machine, "repo");
     assert_eq!(failed.status, Some(1), "{failed:?}");
-    assert!(failed.stderr.contains("done: make a key in"), "{failed:?}");
+    assert!(failed.stderr.contains("done: create a key in"), "{failed:?}");
     let key = fs::read(machine.path(".config/lifeboat/lifeboat.key")).unwrap();
     fs::remove_file(machine.path("repo/somebody-elses")).unwrap();
     let run = set_up(&machine, "repo");
@@ -141,8 +141,8 @@ fn a_configuration_that_somebody_wrote_gets_its_key_and_repository_and_stays_as_
     let words = ["setup", "--new-passphrase-file", "kit.pass", "--yes"];
     let run = machine.run(&words);
     assert_eq!(run.status, Some(0), "{run:?}");
-    let place = format!("make a repository at {}", machine.path("repo").display());
-    for step in ["make a key in", &place, "on the same disk", "back up data", "make the kit"] {
+    let place = format!("create a repository at {}", machine.path("repo").display());
+    for step in ["create a key in", &place, "on the same disk", "back up data", "create the kit"] {
         assert!(run.stderr.contains(step), "{step}: {run:?}");
     }
     assert_eq!(fs::read_to_string(machine.path(".config/lifeboat/lifeboat.toml")).unwrap(), text);
@@ -216,7 +216,7 @@ fn the_kit_is_made_again_if_its_key_is_gone_or_another_is_asked_for() {
     let machine = machine();
     said(&machine, "setup data --repo repo --schedule never --kit a.tar --key-inside --yes", 0);
     said(&machine, "key remove kit", 0);
-    assert!(said(&machine, "setup --key-inside --yes", 0).contains("make the kit"));
+    assert!(said(&machine, "setup --key-inside --yes", 0).contains("create the kit"));
     assert!(said(&machine, "setup --shares 2/3 --yes", 0).contains("lifeboat key remove restorer-kit-"));
     assert!(said(&machine, "setup --shares 2/3 --yes", 0).contains("nothing is missing"));
     said(&machine, "setup --shares 2/3 --kit b.tar --yes", 0);

@@ -84,7 +84,7 @@ fn rclone_keeps_the_contract_as_a_lax_server_and_init_says_what_it_cannot_promis
 
     let run = machine.init(&url("repo"));
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(run.stderr.contains("racing writers") && run.stderr.contains("loses power"), "{run:?}");
+    assert!(run.stderr.contains("concurrent writers") && run.stderr.contains("loses power"), "{run:?}");
     make_sample(&machine.path("source"));
     fs::write(machine.path("source/large"), noise(5 << 20, 1)).unwrap();
     machine.must(&url("repo"), &["backup", "source"]);
@@ -217,7 +217,7 @@ fn a_failed_login_is_tried_once_and_told_in_the_words_of_ssh() {
     let (text, _) = said(sshd.url("ssh", "/repo", "admin"));
     assert!(text.contains("sftp connections only"), "{text}");
     let (text, _) = said(sshd.url("sftp", sshd.path("repo"), "admin"));
-    assert!(text.contains("cannot make the directory"), "{text}");
+    assert!(text.contains("cannot create the directory"), "{text}");
 }
 
 #[test]

@@ -68,7 +68,7 @@ fn expect_working(sshd: &Sshd, port: u16) {
     machine.must(&url, &["check", "--read-data"]);
     machine.expect_restored(&url, &machine.path("source"));
     let kit = machine.run(&url, &["kit", "create", "--key-inside", "-o", "kit.tar"]);
-    assert!(kit.status == Some(0) && !kit.stderr.contains("a key that logs in"), "{kit:?}");
+    assert!(kit.status == Some(0) && !kit.stderr.contains("an SSH login key"), "{kit:?}");
 }
 
 #[test]

@@ -29,8 +29,8 @@ fn a_file_system_that_is_neither_saved_nor_excluded_makes_backup_and_rebuild_par
         ends 3 whole --force; told '/srv is not saved.*not mounted'
         lose
         id() { $LB snapshots --tag $1 | sed -n '2s/ .*//p'; }
-        plan $(id named); ends 0 $LB plan build p.toml; told '/srv comes back empty: the backup has excluded it'
-        plan $(id short); ends 3 $LB plan build p.toml; told '/srv comes back empty'
+        plan $(id named); ends 0 $LB plan build p.toml; told '/srv will be empty: it was excluded from the backup'
+        plan $(id short); ends 3 $LB plan build p.toml; told '/srv will be empty'
         ends 3 apply; told '/srv stays empty'; rm new.img
         printf '[component.srv]\nkind = %s\nsnapshot = %s\npaths = [%s]\n' \'files\' \'$(id whole)\' \'/srv\' >> p.toml
         ends 0 apply; look 2; test $(cat seen/orders) = precious",
@@ -66,7 +66,7 @@ fn one_command_rebuilds_every_job_and_overwrites_nothing_unasked() {
     on_machine(
         r#"machine 'label: dos\nsize=120MiB, type=83\ntype=83'; add 2 /srv; echo old > root/srv/orders
         ends 0 inside backup /srv
-        ends 2 $LB rescue --to-disk image:new.img; told 'no job of it saves /'
+        ends 2 $LB rescue --to-disk image:new.img; told 'none of its jobs backs up /'
         ends 2 $LB drill --boot; told 'nothing to boot'
         ends 0 inside backup / /srv --system --one-file-system
         echo new > root/srv/orders; ends 0 inside backup /srv
@@ -82,7 +82,7 @@ fn one_command_rebuilds_every_job_and_overwrites_nothing_unasked() {
 
         # A step fails, and the same command goes on from there.
         rm new.img; mount --bind /bin/false /usr/sbin/mke2fs
-        ends 1 $LB rescue --to-disk image:new.img; told 'the same command continues'
+        ends 1 $LB rescue --to-disk image:new.img; told 'the same command again to continue'
         umount /usr/sbin/mke2fs
         ends 3 $LB rescue --to-disk image:new.img; told 'continuing the rebuild'; told 'none was installed'
         test -z "$(losetup --associated new.img)"
@@ -96,7 +96,7 @@ fn a_table_that_names_a_device_which_is_not_there_fails_the_last_step() {
     on_machine(
         r"machine 'label: dos\ntype=83'; echo 'UUID=0123-4567 /data ext4 defaults 0 0' >> root/etc/fstab
         inside backup / --system --one-file-system; lose
-        ends 1 $LB rescue --to-disk image:new.img; told 'would not start: /etc/fstab names UUID=0123-4567'",
+        ends 1 $LB rescue --to-disk image:new.img; told 'would not boot: /etc/fstab refers to UUID=0123-4567'",
     );
 }
 
@@ -149,9 +149,9 @@ fn a_saved_disk_has_booted_only_if_it_comes_up() {
         truncate -s 2M old.img; attach old.img; save nothing
         ends 3 $LB drill --boot; told 'none of its disks has a boot sector'
         printf '\125\252' | dd of=$disk bs=1 seek=510 conv=notrunc status=none; save '\nKernel\040panic\040-\040not\040syncing\n'
-        ends 4 $LB drill --boot; told 'has not come up.*Kernel panic'; $LB status > told || :; test $(grep -c booted told) = 0
+        ends 4 $LB drill --boot; told 'failed to boot.*Kernel panic'; $LB status > told || :; test $(grep -c booted told) = 0
         save '\nweb1\040login:'
-        ends 0 $LB drill --boot; told 'it asks for a login'
+        ends 0 $LB drill --boot; told 'a login prompt appeared'
         $LB drill report --format html | grep -q 'src=.data:image/png;base64,iVBOR'
         $LB status --refresh > told || :; told booted",
     );

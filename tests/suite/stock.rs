@@ -104,14 +104,14 @@ fn a_lost_site_comes_back_into_the_stock_servers_of_an_empty_machine() {
         "mount -t tmpfs -o size=1m none /var/lib/postgresql
         LIFEBOAT_STATE_DIR=/root/other {LIFEBOAT} rescue --target /other --dry-run"
     ));
-    assert_eq!(shown.stderr.matches("make room first").count(), 1, "{shown:?}");
+    assert_eq!(shown.stderr.matches("free up space first").count(), 1, "{shown:?}");
 }
 
 fn only_empty_servers_are_started(machine: &Machine) {
     let restores = ["main", "wiki"].map(|name| format!("{LIFEBOAT} database restore latest@db1 {name}"));
     machine.succeed("systemctl stop 'postgresql*' mariadb");
     for run in restores.iter().map(|restore| machine.run(restore)) {
-        assert!(run.status == Some(1) && run.stderr.contains("start a server, and repeat"), "{run:?}");
+        assert!(run.status == Some(1) && run.stderr.contains("start a server, then retry"), "{run:?}");
     }
     machine.succeed("pg_dropcluster $(ls /etc/postgresql) main && rm -r /var/lib/mysql");
     restores.iter().for_each(|restore| drop(machine.succeed(restore)));

@@ -200,7 +200,7 @@ fn differences_come_with_severity_meaning_and_an_exit_status() {
     let uid = uid.iter().find(|change| change["path"] == "accounts.users[bob].uid").unwrap();
     let shown = (uid["severity"].as_str(), uid["old"].as_str(), uid["new"].as_str());
     assert_eq!(shown, (Some("critical"), Some("1000"), Some("1001")));
-    assert!(uid["meaning"].as_str().unwrap().contains("Files store the owner's number"));
+    assert!(uid["meaning"].as_str().unwrap().contains("files would get a different owner"));
     let table = run(&[&words[..], &["--exit-code"]].concat());
     assert_eq!(table.status, Some(5), "{table:?}");
     assert!(table.stdout.contains("critical") && !table.stdout.contains("$y$"), "{table:?}");
@@ -216,10 +216,10 @@ fn what_is_no_state_is_refused_by_name() {
     let name = path.to_str().unwrap().to_owned();
     let run = |words: &[&str]| finish(sandbox.command(words));
     for (text, says) in [
-        ("", "does not contain a machine's state"),
+        ("", "does not contain a captured system state"),
         ("{}", "has the schema"),
         ("{\"schema\":\"lifeboat.system/9\"}", "newer lifeboat"),
-        ("{\"schema\":\"lifeboat.system/1\",\"storage\":7}", "does not contain a machine's state"),
+        ("{\"schema\":\"lifeboat.system/1\",\"storage\":7}", "does not contain a captured system state"),
     ] {
         fs::write(&path, text).unwrap();
         let shown = run(&["system", "show", &name]);

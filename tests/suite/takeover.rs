@@ -42,7 +42,7 @@ fn one_command_takes_over_snapshots_sources_and_excludes() {
         restic backup $PWD/once --time '2020-01-01 00:00:00'; restic backup $PWD/theirs --host other
         restic backup $PWD/data -e '*.tmp' -e '*.log' --exclude-file excludes; restic backup logs -e '*.tmp'
         all=\"$setup --from-restic old --exclude-file excludes --exclude-larger-than 1G --keep-daily 7 --keep-within 3d\"
-        ends 0 $all --schedule '30 3 * * mon-fri'; grep 'once is left out' said; grep 'log is not taken over' said
+        ends 0 $all --schedule '30 3 * * mon-fri'; grep 'skipping .*once:' said; grep 'log was not imported' said
         grep '^30 3 . . 1-5 root' /etc/cron.d/lifeboat-backup-files; grep 'keep_daily = 7' $config
         test -f old-lifeboat/config; lifeboat restore latest:$PWD --job files -t out
         rm data/a.tmp data/a.bak; diff -r --no-dereference data out/data; test \"$(echo out/* out/logs/*)\" = 'out/data out/logs out/logs/b.log'
@@ -256,6 +256,6 @@ fn a_check_stays_down_while_anything_fails_that_was_reported_to_it() {
 fn a_disk_that_is_not_mounted_is_not_called_taken_over() {
     after_restic(
         "mkdir usb; touch usb/marker; mount -t tmpfs none usb; touch usb/a usb/b; restic backup $PWD/data $PWD/usb
-        umount usb; ends 3 $setup --from-restic old --schedule never; grep 'usb is there now' said",
+        umount usb; ends 3 $setup --from-restic old --schedule never; grep 'usb is missing now' said",
 );
 }

@@ -58,7 +58,7 @@ fn an_indented_line_leaves_out_what_it_says_and_names_what_else() {
     fs::rename(world.path("list"), world.path("src/.lifeboatignore")).unwrap();
     let of_ignore_file = done(world.run(&["backup", "src"])).stderr;
     for said in [checked, of_job, of_ignore_file] {
-        assert!(said.contains("` lead`") && said.contains("also leaves out"), "{said}");
+        assert!(said.contains("` lead`") && said.contains("also excludes"), "{said}");
         assert_eq!(said.matches("the pattern `").count(), 1, "{said}");
     }
     for listing in [first, done(world.run(&["ls", "-R", "latest"])).stdout] {
@@ -114,8 +114,8 @@ fn what_is_taken_as_it_stands_is_named_with_the_cause() {
     let world = with_files(&[("src/a.log", "x"), ("list", "zz\n*\0.\0l\0o\0g\0\r\0\n\0")]);
     for (words, cause) in [
         (&["backup", "src", "--exclude-file", "list"][..], "UTF-16 is appended"),
-        (&["backup", "src", "--exclude", "~nobodyx/.ssh"], "no user has the name"),
-        (&["restore", "latest", "--target", "~nobodyx/o"], "no user is called nobodyx"),
+        (&["backup", "src", "--exclude", "~nobodyx/.ssh"], "the user named after"),
+        (&["restore", "latest", "--target", "~nobodyx/o"], "there is no user nobodyx"),
         (&["snapshots", "--repo", " ~/r"], "the space before"),
     ] {
         let run = world.run(words);

@@ -267,7 +267,7 @@ fn people_are_told_of_lost_cover_and_of_locks_that_were_not_renewed_and_of_the_e
     assert_eq!(first.len(), 1, "{first:?}");
     assert!(
         first[0].contains(": lock-audit of main")
-            && first[0].ends_with("whose lock ends soon, or that have none")
+            && first[0].ends_with("whose lock is missing or expires soon")
     );
     let said = std::fs::read_to_string(&told).unwrap();
     assert!(said.contains("2 of 2 snapshots are not locked for") && said.contains("lock extend"));
@@ -326,9 +326,9 @@ fn what_a_bucket_cannot_do_is_said_before_anything_rests_on_it() {
     assert!(run.status == Some(2) && run.stderr.contains("lock = "), "{run:?}");
     assert_eq!(vault.run(&["lock", "audit"]).status, Some(5));
     let early = vault.run(&["recover", "--as-of", "2001-01-01"]);
-    assert!(early.status == Some(10) && early.stderr.contains("held nothing"), "{early:?}");
+    assert!(early.status == Some(10) && early.stderr.contains("was empty at"), "{early:?}");
     let early = vault.run(&["snapshots", "--as-of", "2001-01-01"]);
-    assert!(early.status == Some(10) && early.stderr.contains("name a later time"), "{early:?}");
+    assert!(early.status == Some(10) && early.stderr.contains("specify a later time"), "{early:?}");
     assert!(!early.stderr.contains("lifeboat init"), "{early:?}");
     let run = vault.run(&["recover"]);
     assert!(run.status == Some(0) && run.stdout.contains("was deleted or overwritten"), "{run:?}");
@@ -344,7 +344,7 @@ fn a_directory_has_no_past() {
     let sandbox = Sandbox::new();
     std::fs::create_dir(sandbox.path("repo")).unwrap();
     let run = sandbox.run(&["snapshots", "--repo", "repo", "--as-of", "2026-01-01"]);
-    assert!(run.status == Some(2) && run.stderr.contains("needs an S3 bucket with versioning"), "{run:?}");
+    assert!(run.status == Some(2) && run.stderr.contains("requires an S3 bucket with versioning"), "{run:?}");
     let run = sandbox.run(&["recover", "--repo", "repo", "--as-of", "2026-01-01"]);
     assert!(run.status == Some(2) && run.stderr.contains("versioning"), "{run:?}");
     for words in [&["recover", "--repo", "repo"][..], &["recover"]] {

@@ -274,7 +274,7 @@ fn mysql_comes_back(variable: &str) {
     };
     let zoo = Zoo::mysql(&bin);
     zoo.ask("ALTER DATABASE later READ ONLY = 1");
-    assert!(zoo.back_up("", 0).stderr.contains("come back writable: later"));
+    assert!(zoo.back_up("", 0).stderr.contains("restored as writable: later"));
     zoo.ask("ALTER DATABASE later READ ONLY = 0");
     zoo.comes_back_the_same();
     zoo.an_account_of_one_database_dumps_it();

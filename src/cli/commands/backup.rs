@@ -22,60 +22,59 @@ use crate::cli::commands::backup::report::dry_run;
 
 /// Take a snapshot of files, or of a program's output
 ///
-/// Takes one snapshot of the given paths, or runs jobs of the configuration.
+/// Takes one snapshot of the given paths, or runs configured jobs.
 ///
-/// Only what has changed since the previous snapshot is read, and only what the repository does not have is
-/// stored. If a file changes while it is read, or cannot be read, or a path does not exist, that is reported
-/// with exit status 3, and everything else is still backed up. A file that is renamed or moved during the
-/// backup is included under one of its names. An interrupted backup loses nothing: the next one reuses what
-/// was stored.
+/// Only files that changed since the previous snapshot are read, and only new data is stored. If a file
+/// changes while it is read, a file cannot be read, or a path does not exist, the backup reports it, saves
+/// everything else, and exits with status 3. A file that is renamed or moved during the backup is included
+/// under one of its names. An interrupted backup loses nothing: the next backup reuses the stored data.
 ///
-/// If a program changes a file through a memory mapping, the file's times do not show that at first. Such a
-/// file is read until two readings agree, and again by the next backup. But a file above 2 MiB may mix two
-/// states, and in a file system in memory (tmpfs) such changes are never detected. If that matters, as for
-/// databases and virtual machines, let the job take a snapshot of the file system.
+/// When a program changes a file through a memory mapping, the file's timestamps are not updated at once.
+/// Such a file is read until two reads match, and is read again by the next backup. However, a file larger
+/// than 2 MiB may mix two states, and on an in-memory file system (tmpfs) such changes are never detected. If
+/// that matters, as for databases and virtual machines, configure the job to take a file system snapshot.
 ///
-/// Every given path is backed up, even if it is left out of another: `backup -x / /home` includes both disks.
-/// If a path is a symbolic link, only the link is saved, with a warning if it leads to a directory; add a
-/// slash (`/data/`) to back up that directory. A block device, or a link to one, is saved with its contents:
-/// see `lifeboat man disks`. Of a pipe or a socket only the name is saved, with a warning: use --stdin. A
-/// path that has become empty, or a disk that is no longer mounted, is reported with exit status 3 every
-/// time, until the data is back or --force is given. The repository itself is never backed up.
+/// Every specified path is backed up, even if it is excluded from another: `backup -x / /home` includes both
+/// disks. If a path is a symbolic link, only the link is saved, with a warning if it points to a directory; add
+/// a slash (`/data/`) to back up that directory. A block device, or a link to one, is saved with its contents:
+/// see `lifeboat man disks`. For a pipe or a socket, only the name is saved, with a warning: use --stdin. A
+/// path that has become empty, or a disk that is no longer mounted, causes exit status 3 on every run until
+/// the data is back or you pass --force. The repository itself is never backed up.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat backup /etc /home --repo /backup/repo": "Back up two directories.",
-    "lifeboat backup home": "Run the job `home` of the configuration.",
-    "lifeboat backup --all": "Run every job of the configuration.",
+    "lifeboat backup home": "Run the configured job `home`.",
+    "lifeboat backup --all": "Run every configured job.",
     "lifeboat backup /home --exclude '*.tmp' --exclude-caches --one-file-system --dry-run":
-        "Show what would be backed up or left out, and why.",
+        "Show what would be backed up or excluded, and why.",
     "find /srv -name '*.pdf' -print0 | lifeboat backup --files-from -": "Back up a list of files.",
     "lifeboat backup / --system --one-file-system":
         "Back up a whole machine, with everything needed to rebuild it.",
     "pg_dumpall | lifeboat backup --stdin --stdin-name all.sql": "Back up data from a pipe.",
     "lifeboat backup --command all.sql -- pg_dumpall --clean":
-        "The same, but if pg_dumpall fails, so does the backup, and nothing is kept.",
+        "The same, but if pg_dumpall fails, the backup fails and nothing is kept.",
 })]
 pub struct Args {
-    /// Jobs of the configuration, or paths
+    /// Configured jobs, or paths
     ///
-    /// If the configuration has jobs, a word without a slash means the job of that or a similar name, and
-    /// otherwise a path, with a warning; ./WORD is always the path.
+    /// If the configuration has jobs, a word without a slash selects the job with that name or a similar one.
+    /// If there is no such job, the word is treated as a path, with a warning. ./WORD is always a path.
     #[arg(value_name = "JOB|PATH", required_unless_present_any = ["all", "stdin", "command", "system", "files_from"])]
     pub sources: Vec<OsString>,
 
     /// Back up the paths listed in FILE as well; `-` is standard input; may be given several times
     ///
-    /// Paths stand one on a line, or are separated by NULs as `find -print0` writes them. They are taken as
-    /// they stand, without wildcards. Only a line that names no file is tried without the blanks around it,
-    /// or skipped if it is empty or begins with `#`.
+    /// List one path per line, or separate paths with NULs as `find -print0` does. Paths are literal: wildcards
+    /// are not expanded. Only if a line matches no file is it retried without surrounding whitespace, or
+    /// skipped if it is empty or begins with `#`.
     ///
-    /// Only what is new or changed is read, even if the list differs every time. Name a job as well if one
-    /// retention policy is to cover such snapshots.
+    /// Only new or changed files are read, even if the list differs every time. Specify a job as well to cover
+    /// these snapshots with one retention policy.
     #[arg(long, value_name = "FILE", aliases = ["files-from-raw", "files-from-verbatim"],
           conflicts_with_all = ["all", "stdin", "command"])]
     pub files_from: Vec<PathBuf>,
 
-    /// Run every job of the configuration, one after another
+    /// Run every configured job, one after another
     ///
     /// If one fails, the others still run.
     #[arg(long, conflicts_with_all = ["sources", "stdin", "command"])]
@@ -85,13 +84,13 @@ pub struct Args {
     #[arg(long, value_name = "TAG", value_parser = parse_tag)]
     pub tag: Vec<String>,
 
-    /// Record the snapshot for this host instead of the machine's own name
+    /// Record the snapshot under this host name instead of the machine's own
     #[arg(long, value_name = "NAME", value_parser = parse_host)]
     pub host: Option<String>,
 
-    /// Record this time as the snapshot's, instead of now
+    /// Use this time for the snapshot instead of the current time
     ///
-    /// `rescue --before` goes by when the snapshot was really made.
+    /// `rescue --before` uses the time at which the snapshot was actually created.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub time: Option<Timestamp>,
 
@@ -110,16 +109,16 @@ pub struct Args {
 
 /// Options for the system's state.
 #[derive(Clone, Debug, Default, clap::Args)]
-#[command(next_help_heading = "The system's state")]
+#[command(next_help_heading = "System state")]
 pub struct SystemArgs {
-    /// Capture the system's state as well: disks, boot loader, packages, services, accounts, network
+    /// Capture the system state as well: disks, boot loader, packages, services, accounts, network
     ///
-    /// The snapshot keeps it below /.lifeboat/system, and rebuilding the whole machine is planned from it;
-    /// `lifeboat system show` prints it. Parts that cannot be captured are only warnings.
+    /// The state is stored below /.lifeboat/system in the snapshot, and is used to plan a rebuild of the whole
+    /// machine; `lifeboat system show` prints it. Parts that cannot be captured only cause warnings.
     #[arg(long)]
     pub system: bool,
 
-    /// Include LUKS headers: with one and any passphrase it ever had, the disk can be opened
+    /// Include LUKS headers: a header plus any passphrase it ever had can unlock the disk
     #[arg(long)]
     pub with_luks_headers: bool,
 }
@@ -128,7 +127,7 @@ pub struct SystemArgs {
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "How to read and store")]
 pub struct ReadingArgs {
-    /// Show which files would be backed up or left out, and why; store nothing
+    /// Show which files would be backed up or excluded, and why; store nothing
     #[arg(long, short = 'n')]
     pub dry_run: bool,
 
@@ -136,7 +135,7 @@ pub struct ReadingArgs {
     ///
     /// This finds changes that left no trace in a file's metadata. It does not verify the repository:
     /// `lifeboat check --read-data` does, and the next backup stores again any data that it finds damaged.
-    /// It also stops the warnings about emptied sources and disks that are no longer mounted.
+    /// It also clears the warnings about emptied sources and disks that are no longer mounted.
     #[arg(long)]
     pub force: bool,
 

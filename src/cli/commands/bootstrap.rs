@@ -7,17 +7,17 @@ use engine::base::error_kind::ErrorKind;
 use engine::text::escape;
 use operations::bootstrap::{BootstrapReport, BootstrapRequest, restore_configuration};
 
-/// Start on an empty machine: restore configuration, runbooks and plans
+/// Restore the configuration, runbooks and plans onto an empty machine
 ///
-/// Needs the repository's address and a restorer's key or passphrase. Brings back what `lifeboat config
-/// publish` put there, names the secrets that must be given again, and shows the command that brings the data
-/// back. Exit status 3: something could not be brought back, or a job has no backup.
+/// Requires the repository's address and a restorer's key or passphrase. Restores the files that `lifeboat
+/// config publish` stored, lists the secrets that you must enter again, and shows the command that restores
+/// the data. Exits with status 3 if something could not be restored, or a job has no backup.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat bootstrap s3://bucket/prefix":
         "Ask for the passphrase, restore the configuration, and show the next commands.",
     "lifeboat bootstrap /mnt/backup/repo --identity /media/key/lifeboat.key --host web1":
-        "Let this machine replace web1.",
+        "Prepare this machine to replace web1.",
 })]
 pub struct Args {
     /// The repository: a directory, or an s3://, sftp:// or ssh:// address (default: as with --repo)
@@ -28,7 +28,7 @@ pub struct Args {
     #[arg(long, value_name = "NAME", value_parser = parse_host)]
     pub host: Option<String>,
 
-    /// Refuse a repository with a different fingerprint; `lifeboat init` showed the right one
+    /// Refuse a repository with a different fingerprint; `lifeboat init` printed the expected fingerprint
     #[arg(long, value_name = "FINGERPRINT")]
     pub fingerprint: Option<String>,
 
@@ -66,17 +66,17 @@ pub(crate) fn show(document: &BootstrapReport, context: &Context) -> CommandResu
             text.push_str(&format!("the configuration comes from {}\n", escape::text(host)));
         }
         document.written.iter().for_each(|path| text.push_str(&format!("wrote {}\n", escape::path(path))));
-        text.push_str(&list("Not everything is here:", &document.problems));
-        text.push_str(&list("Missing on this machine, and to be entered again:", &document.missing));
+        text.push_str(&list("Problems found:", &document.problems));
+        text.push_str(&list("Missing on this machine; enter these again:", &document.missing));
         text.push_str(&list("Type next:", &document.next));
-        text.push_str(&list("Or, so that this machine takes its place:", document.take_over.as_slice()));
+        text.push_str(&list("Or, to replace the lost host with this machine:", document.take_over.as_slice()));
         if !document.next.is_empty() {
             text.push_str(
-                "\nIt first shows the restore plan. Without --take-over, `lifeboat setup` resumes the backups afterwards.\n",
+                "\nThe command first shows the restore plan. Without --take-over, `lifeboat setup` resumes the backups afterwards.\n",
             );
         }
         text.push_str(&list(
-            "The repository also has backups of these hosts; name them after `rescue` to bring them back:",
+            "The repository also has backups of these hosts; pass their names to `rescue` to restore them:",
             &document.others,
         ));
         context.output.text(&text)?;

@@ -32,13 +32,12 @@ use web_ui::site::{PortalSite, SiteOptions};
 
 /// Find and download files in a web browser
 ///
-/// Serves the repository, read-only, and prints a link. It leads from the status of the hosts to a calendar of
-/// snapshots, their folders, the versions of a file, and downloads. Whoever has the link can read all that is
-/// served, whatever the files' permissions: with --only, that is one folder.
+/// Serves the repository read-only, and prints a link. The site shows the status of each host, a calendar of
+/// snapshots, their folders, and the versions of each file for download. Anyone with the link can read
+/// everything that is served, regardless of file permissions. Use --only to serve a single folder.
 ///
 /// The command runs until Ctrl-C, SIGTERM or --expires, and each run has a new link. Downloads are logged on
-/// standard error. The exit status is 4 if something that was read is damaged. `lifeboat man browsing` is the
-/// guide.
+/// standard error. Exits with status 4 if damaged data was read. See `lifeboat man browsing`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat browse": "Browse everything, on this machine.",
@@ -50,11 +49,11 @@ pub struct Args {
     #[arg(long, value_name = "HOST:PATH", value_parser = OsStringValueParser::new().try_map(parse_share))]
     pub only: Option<SharedFolder>,
 
-    /// End after this time, such as 8h; downloads that have begun may finish
+    /// Exit after this time, such as 8h; downloads in progress may finish
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub expires: Option<Duration>,
 
-    /// Where to listen; port 0 is any free one
+    /// The address to listen on; port 0 selects any free port
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:0")]
     pub listen: SocketAddr,
 
@@ -62,7 +61,7 @@ pub struct Args {
     #[arg(long)]
     pub allow_unencrypted: bool,
 
-    /// The address by which people reach it, behind a reverse proxy or under another name
+    /// The server's public URL, if it is behind a reverse proxy or has another host name
     #[arg(long, value_name = "URL", value_parser = PublicUrl::parse)]
     pub url: Option<PublicUrl>,
 }
@@ -131,7 +130,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         output.note("the link has expired");
     }
     if site.has_seen_damage() {
-        return Err(Failure::new(ErrorKind::Damage, "some of what was read is damaged").hint(DAMAGE_HINT));
+        return Err(Failure::new(ErrorKind::Damage, "some of the data that was read is damaged").hint(DAMAGE_HINT));
     }
     Ok(CommandOutcome::Done)
 }
@@ -162,8 +161,8 @@ fn expect_one_machine(site: &PortalSite, SharedFolder { host, path }: &SharedFol
         0 => Err(Failure::usage(format!("no snapshot of {host} has a folder {path}")).hint(
             "`lifeboat snapshots` lists hosts and sources; the path must not lead through a symbolic link",
         )),
-        _ => Err(Failure::usage(format!("several machines are called {host}"))
-            .hint(format!("name one of them: {}", machines.join(", ")))),
+        _ => Err(Failure::usage(format!("several machines are named {host}"))
+            .hint(format!("specify one of: {}", machines.join(", ")))),
     }
 }
 
@@ -181,7 +180,7 @@ fn print_link(
         .map_or("all backups".into(), |share| format!("{} of {}", share.path, escape::text(&share.host)));
     let end = expires.map_or("Ctrl-C".into(), format::timestamp);
     if !can_download {
-        context.output.warning("this is a maintainer's key, which lists files; downloads need a restorer's");
+        context.output.warning("a maintainer's key can only list files; downloads require a restorer's key");
     }
     if context.output.json {
         let expires = expires.map(format::rfc3339);
@@ -191,7 +190,7 @@ fn print_link(
     }
     context
         .output
-        .note(&format!("listening on {address}; until {end}, whoever has this link can read {what}:"));
+        .note(&format!("listening on {address}; until {end}, anyone with this link can read {what}:"));
     context.output.text(&format!("{link}\n"))
 }
 

@@ -16,13 +16,13 @@ use crate::cli::values::parse_snapshot_path;
 
 /// Print files from a snapshot
 ///
-/// Writes the contents of files to standard output, one after another. A file that was not backed up
-/// completely is named on standard error, and the exit status is 3. So is a SQLite file whose newest changes
-/// are in a log beside it.
+/// Writes the contents of files to standard output, one after another. If a file was not backed up
+/// completely, it is reported on standard error and the exit status is 3. The same applies to a SQLite file
+/// whose newest changes are in a separate log file.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat cat latest:/etc/fstab": "Print one file.",
-    "lifeboat cat latest~1:/etc/fstab": "The same file as the snapshot before that had it.",
+    "lifeboat cat latest~1:/etc/fstab": "Print the same file from the previous snapshot.",
     "lifeboat cat latest@db1:/all.sql | psql": "Feed a dump to a program.",
 })]
 pub struct Args {
@@ -41,7 +41,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut outcome = CommandOutcome::Done;
     for file in &args.files {
         if file.path.is_none() {
-            return Err(Failure::usage("name a file: SNAP:PATH"));
+            return Err(Failure::usage("specify a file: SNAP:PATH"));
         }
         let (snapshot, path) = opened.resolve_path(file, &args.filter, "cat")?;
         if cat::cat(&opened.browse_context()?, &snapshot, &path, &mut out)?.fault.is_some() {

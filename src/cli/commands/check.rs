@@ -43,37 +43,37 @@ use crate::cli::values::{PackSubset, parse_subset};
 /// Checks that every snapshot is complete: signatures and chains, trees, the index, and that each pack
 /// exists and has the right size. Contents are only read on request.
 ///
-/// Exit status 4 if there is damage, with a list of damaged objects and affected files, and the command to
-/// type next. Damaged packs are recorded in the repository, and the next backup stores their contents again
-/// if it still has them. Once no snapshot lacks anything, or somebody has accepted the damage, the exit
-/// status is 0. It is 3 if something that was asked for could not be checked, such as packs in cold storage with
+/// If there is damage, lists the damaged objects, the affected files and the command to run next, and exits
+/// with status 4. Damaged packs are recorded in the repository, and the next backup stores their contents again
+/// if the source still has them. Once no snapshot is missing data, or the damage has been accepted, the exit
+/// status is 0. It is 3 if something requested could not be checked, such as packs in cold storage with
 /// --read-data, 5 if packs were not read within --max-age, 6 if a replica could not be read, and 12 if
-/// the key cannot read snapshots, so that none was checked.
+/// the key cannot read snapshots, so no snapshot was checked.
 ///
-/// Damage that parity or a spare can mend is listed as mendable. It loses nothing, and gives status 4 until
-/// --repair or `lifeboat repair` has written the object back.
+/// Damage that can be repaired from parity or a redundant copy is listed as `mendable`. No data is lost, but the
+/// exit status is 4 until --repair or `lifeboat repair` has rewritten the object.
 ///
-/// The repository also records which packs were completely read, and when, for checks on every machine.
+/// The repository also records which packs were read in full, and when. Checks on every machine use this record.
 ///
-/// If somebody deletes snapshots in the store, the ones after them and the records of `prune` tell. That a
-/// host's newest ones are gone, nobody but that host can see, until the next `prune` has recorded them: run
-/// `check` there as well.
+/// Snapshots deleted directly from the store are detected through later snapshots and the records of `prune`.
+/// If a host's newest snapshots are deleted before a `prune` has recorded them, only that host can detect it,
+/// so run `check` on that host as well.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat check --repo /backup/repo": "Does everything exist that snapshots refer to?",
+    "lifeboat check --repo /backup/repo": "Check that everything the snapshots refer to exists.",
     "lifeboat check --read-data-subset 3/30":
-        "Read a thirtieth as well; with the day of the month, all of it in a month.",
-    "lifeboat check --replicas": "Compare the replicas of a repository on several stores, too.",
+        "Also read part 3 of 30; use the day of the month to read everything once a month.",
+    "lifeboat check --replicas": "Also compare the repository's replicas.",
     "lifeboat check --read-data": "Read and verify everything.",
     "lifeboat check --max-time 1h":
-        "Every night: read for an hour, beginning with what was read longest ago.",
-    "lifeboat check --max-age 30d": "Read what was not read for 30 days.",
+        "Every night: read for an hour, starting with the least recently read packs.",
+    "lifeboat check --max-age 30d": "Read the packs that have not been read for 30 days.",
     "lifeboat check --shard 3/10":
-        "One of ten machines that read everything together; `lifeboat man checks` has manifests.",
+        "Read one share, as one of ten machines; see `lifeboat man checks` for manifests.",
     "lifeboat check --merge --max-age 1d":
-        "Afterwards: have all ten done their part, and is everything intact?",
+        "Afterwards: verify that all ten shares were read and everything is intact.",
     "lifeboat check --accept snapshots/web1/0123456789abcdef0123456789abcdef":
-        "That snapshot was removed on purpose: stop reporting it.",
+        "Stop reporting a snapshot that was deleted on purpose.",
 })]
 pub struct Args {
     /// Read every pack, and verify every chunk in it
@@ -84,15 +84,15 @@ pub struct Args {
     #[arg(long)]
     pub replicas: bool,
 
-    /// Read only a part of the packs: n/m, or at least a percentage of them and of their bytes, chosen at random
+    /// Read only a subset of the packs: part n of m, or a random selection of at least P% by count and by size
     #[arg(long, value_name = "n/m|P%", value_parser = parse_subset)]
     pub read_data_subset: Option<PackSubset>,
 
-    /// Read only packs that were last read longer ago than this, such as 30d, or never
+    /// Read only packs that have not been read within this time, such as 30d
     #[arg(long, value_name = "AGE", value_parser = parse_duration, conflicts_with = "read_data_subset")]
     pub max_age: Option<Duration>,
 
-    /// Stop starting to read packs after this time, such as 1h; the next run continues with the others
+    /// Start no new pack reads after this time, such as 1h; the next run reads the remaining packs
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with = "read_data_subset")]
     pub max_time: Option<Duration>,
 
@@ -103,16 +103,16 @@ pub struct Args {
           conflicts_with_all = ["read_data_subset", "replicas", "accept"])]
     pub shard: Option<(u32, u32)>,
 
-    /// Read no packs, but make sure that others have read all of them within --max-age
+    /// Read no packs, but verify that other checks have read all packs within --max-age
     #[arg(long, requires = "max_age",
           conflicts_with_all = ["read_data", "read_data_subset", "max_time", "shard"])]
     pub merge: bool,
 
-    /// Write back what parity and spares can repair, and add those that are missing, as scheduled checks do
+    /// Repair objects from parity or redundant copies, and add missing parity and copies, as scheduled checks do
     #[arg(long, alias = "mend", conflicts_with = "shard")]
     pub repair: bool,
-    /// Accept the present damage of this object, named as in the output, for every host and all later checks;
-    /// `none` withdraws everything accepted; `mended` resets the count of mended objects, for a new disk
+    /// Accept the current damage to this object (as named in the output) for all hosts and later checks; `none`
+    /// withdraws all acceptances; `mended` resets the count of repaired objects, such as after replacing a disk
     #[arg(long, value_name = "OBJECT")]
     pub accept: Vec<String>,
 }
@@ -124,7 +124,7 @@ fn parse_shard(text: &str) -> Result<(u32, u32), String> {
         _ if text.starts_with("0/") => {
             Err("parts are counted from 1: add 1 to an index that begins at 0".into())
         }
-        _ => Err("give the part number and the total, such as 3/10".into()),
+        _ => Err("specify the part number and the total, such as 3/10".into()),
     }
 }
 
@@ -242,7 +242,7 @@ fn check_and_report(
 ) -> Result<(CommandOutcome, bool), Failure> {
     let mut options = args.options();
     if args.repair && context.global.as_of.is_some() {
-        return Err(Failure::usage("--repair writes to the repository, which --as-of only shows"));
+        return Err(Failure::usage("--repair cannot be used with --as-of, which opens the repository read-only"));
     }
     context.lists_damage.set(true);
     let repository = opening::repository(context, None, Role::Restorer)?;
@@ -432,6 +432,6 @@ fn record_verified_packs(args: &Args, context: &Context, repository: &Repository
         let why = Failure::from(&error);
         context
             .output
-            .warning(&format!("later checks will not know what this one has read: {}", why.message()));
+            .warning(&format!("cannot record which packs this check has read: {}", why.message()));
     }
 }

@@ -15,9 +15,9 @@ const SETTINGS: &str = include_str!("ci/settings.txt");
 pub enum CiCommand {
     /// Print a pipeline that restores the newest snapshots and compares them
     ///
-    /// It ends with the exit status of `lifeboat drill`, and keeps the report, also as test results if the
-    /// system supports them. Its first lines say which variables and secrets it needs, and where to set them.
-    /// The pipeline fetches the program from an address of yours: upload a copy of this one.
+    /// The pipeline exits with the status of `lifeboat drill` and saves the report, also as test results if the CI
+    /// system supports them. Its first lines list the variables and secrets it needs, and where to set them.
+    /// The pipeline downloads Lifeboat from a URL that you provide: upload a copy of this binary there.
     #[command(after_help = examples! {
         "lifeboat ci init github > .github/workflows/drill.yml":
             "A workflow that rehearses a restore every Monday.",

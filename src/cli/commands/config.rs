@@ -16,26 +16,25 @@ use support::schema::diagnostic::{self, Diagnostic};
 /// Commands for the configuration.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum ConfigCommand {
-    /// List every mistake in the configuration, with its line
+    /// List every error in the configuration, with its line number
     ///
-    /// Checks keys, values, names and combinations, and warns of values that are hardly meant and of patterns
-    /// that cannot match. The exit status is 2 if there is a mistake, or no
-    /// configuration. If it has changed and names a restorer's key, it is then published as with `config
-    /// publish`; a file given with --config is only checked.
+    /// Checks keys, values, names and combinations, and warns about values that are probably unintended and
+    /// patterns that cannot match. Exits with status 2 if there is an error or no configuration file. If the
+    /// configuration has changed and specifies a restorer's key, it is then published as by `config publish`. A
+    /// file passed with --config is only checked.
     #[command(after_help = examples! {
-        "lifeboat config check": "Check the usual configuration file.",
-        "lifeboat config check --config ./lifeboat.toml --json": "Check another one, for scripts.",
+        "lifeboat config check": "Check the default configuration file.",
+        "lifeboat config check --config ./lifeboat.toml --json": "Check another file, for scripts.",
     })]
     Check,
 
-    /// Keep the configuration in the repository, for `lifeboat bootstrap`
+    /// Store the configuration in the repository, for `lifeboat bootstrap`
     ///
-    /// Encrypts and signs the configuration with its contacts, the runbooks in `runbooks` beside it, and plan
-    /// files beside it. Needs a restorer's key, because they make machines run commands. Files with keys and
-    /// passwords are not included, only their names. Exit status 3: a file was left out, such as a
-    /// runbook with mistakes.
+    /// Encrypts and signs the configuration with its contacts, and the `runbooks` directory and plan files next to
+    /// it. Requires a restorer's key, because these files make machines run commands. Key and password files are
+    /// not included, only their names. Exits with status 3 if a file was skipped, such as a runbook with errors.
     #[command(after_help = examples! {
-        "lifeboat config publish": "Keep the configuration, runbooks and plans in the repository.",
+        "lifeboat config publish": "Store the configuration, runbooks and plans in the repository.",
     })]
     Publish,
 }
@@ -53,7 +52,7 @@ fn path(context: &Context) -> Result<PathBuf, Failure> {
         let places: Vec<String> =
             config::search_paths(&context.environment).iter().map(escape::path).collect();
         Failure::usage("there is no configuration file")
-            .hint(format!("name one with --config, or make one of {}", places.join(", ")))
+            .hint(format!("specify a file with --config, or create one of {}", places.join(", ")))
     })
 }
 
@@ -85,7 +84,7 @@ fn check(path: &Path, context: &Context) -> CommandResult {
     } else if mistakes.is_empty() {
         for used in &former {
             let key = escape::text(&used.key);
-            context.output.text(&format!("{key} is a key of an earlier release; {}\n", used.instead))?;
+            context.output.text(&format!("{key} is a setting from an earlier release; {}\n", used.instead))?;
         }
         let repositories = format::counted(loaded.repository.len() as u64, "repository", "repositories");
         let jobs = format::counted(loaded.job.len() as u64, "job", "jobs");
@@ -95,7 +94,7 @@ fn check(path: &Path, context: &Context) -> CommandResult {
             count => format!(", {}", format::counted(count, "warning", "warnings")),
         };
         let path = escape::path(path);
-        context.output.text(&format!("{shown}{path}: no mistakes{count}; {repositories}, {jobs}\n"))?;
+        context.output.text(&format!("{shown}{path}: no errors{count}; {repositories}, {jobs}\n"))?;
     } else {
         print_errors(path, &mistakes, context)?;
     }
@@ -140,8 +139,8 @@ fn publish_files(path: &Path, context: &Context) -> CommandResult {
 fn after_check(path: &Path, context: &Context) {
     if let Err(failure) = publish_if_changed(path, context) {
         context.output.note(&format!(
-            "the repository does not have this configuration yet: {}\n`lifeboat config publish` puts \
-             it there",
+            "the repository does not have this configuration yet: {}\nrun `lifeboat config publish` to \
+             store it",
             escape::lines(failure.message())
         ));
     }
@@ -158,7 +157,7 @@ fn publish_if_changed(path: &Path, context: &Context) -> Result<(), Failure> {
         return Ok(());
     }
     if choice.identity_files.is_empty() && choice.passphrase.is_none() {
-        return Err(Failure::new(ErrorKind::Key, "the configuration names no key for it"));
+        return Err(Failure::new(ErrorKind::Key, "the configuration specifies no key for the repository"));
     }
     choice.store_options.attempts = ATTEMPTS;
     publish(&files, &choice, context)?;

@@ -36,28 +36,28 @@ const LOST_PATHS_SHOWN: usize = 10;
 
 /// Copy snapshots into another repository
 ///
-/// Copies all snapshots, or the given ones, from the repository of --repo to the one of --to. They keep host,
-/// job, tags, times and everything else; only their ids are new. Existing copies are not copied again, so the
-/// same command can run every night, and continues after an interruption. Tags that are changed later stay as
-/// they were in the copy, and so do files that `rewrite` removes later: run it there too.
+/// Copies all snapshots, or the specified ones, from the --repo repository to the --to repository. Copies keep
+/// their host, job, tags, times and everything else; only their ids are new. Snapshots are not copied twice, so
+/// the same command can run every night, and resumes after an interruption. Later tag changes, and files that
+/// `rewrite` removes later, do not affect existing copies: run `rewrite` on the destination too.
 ///
-/// The copy of a protected snapshot is protected; to end that, release both. If the
-/// other repository misses packs, or a check has found damage there, that data is sent again.
+/// The copy of a protected snapshot is protected too; to end the protection, release both. If the destination
+/// is missing packs, or a check has found damage there, that data is sent again.
 ///
-/// The other repository must exist. Make it with `lifeboat init --like`, and a copy transfers only data that
-/// it lacks; otherwise the contents of changed files are read, cut and encrypted again. It has its own keys:
-/// a key for one repository does not open the other.
+/// The destination must exist. If you create it with `lifeboat init --like`, only data that it lacks is
+/// transferred; otherwise changed files are read, chunked and encrypted again. The destination has its own
+/// keys: a key for one repository does not open the other.
 ///
-/// Damaged data cannot be copied. The rest of the snapshot is, the missing parts are listed, and the exit
+/// Damaged data cannot be copied. The rest of the snapshot is copied, the missing parts are listed, and the exit
 /// status is 4. The next run tries again: once the damage is repaired, a complete copy replaces the
-/// incomplete one, which is forgotten there.
+/// incomplete one, which is forgotten in the destination.
 ///
-/// The WAL of databases, the runbooks and the published configurations are copied too, so that `lifeboat
-/// bootstrap` works from the copy. At the end, the copies are read back from its store, and Object
-/// Locks there are renewed as after a backup.
+/// Database WAL, runbooks and published configurations are copied too, so that `lifeboat bootstrap` works from
+/// the destination. Finally, the copies are read back from the destination's store, and its Object Locks are
+/// renewed as after a backup.
 ///
-/// This needs a restorer's key for the source, and a maintainer's for the destination. Runbooks and
-/// configurations need a restorer's there too; without one, the exit status is 3.
+/// Requires a restorer's key for the source, and a maintainer's key for the destination. Copying runbooks and
+/// configurations requires a restorer's key for the destination too; without it, the exit status is 3.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat copy --to s3://offsite/repo": "Copy every snapshot that the other repository lacks.",
@@ -68,7 +68,7 @@ const LOST_PATHS_SHOWN: usize = 10;
     "lifeboat copy --to offsite --dry-run": "Show what would be copied.",
 })]
 pub struct Args {
-    /// Only these: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// Only these snapshots: `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshots: Vec<SnapshotName>,
 
@@ -78,7 +78,7 @@ pub struct Args {
 
     /// Only snapshots that are newer than the newest copy of the same job and host
     ///
-    /// Without it, snapshots that the other repository has forgotten and pruned are copied again.
+    /// Without this option, snapshots that the other repository has forgotten and pruned are copied again.
     #[arg(long)]
     pub only_newer: bool,
 
@@ -173,7 +173,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         let choice = context.other_repository(&args.to, &args.other)?;
         if !rotation::record_write(context, (&choice, &target), state.as_ref(), None) {
             context.report_skipped(&SkipWarning {
-                text: "its disk and the kit may not be enough to restore this copy".into(),
+                text: "the destination disk and the kit may not be enough to restore this copy".into(),
                 kind: ErrorKind::Partial,
             });
         }
@@ -238,17 +238,17 @@ fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Re
     {
         ErrorKind::NoRepository => {
             let (to, from) = (escape::shell(&args.to), source.client().location());
-            failure.hint(format!("make it: lifeboat init --repo {to} --like {}", escape::shell(&from)))
+            failure.hint(format!("create it with: lifeboat init --repo {to} --like {}", escape::shell(&from)))
         }
         ErrorKind::Key => failure.hint(
-            "name its own key with --other-identity, --other-passphrase-file or --other-passphrase-command",
+            "specify the destination's key with --other-identity, --other-passphrase-file or --other-passphrase-command",
         ),
         _ => failure,
     }
     })?;
     target.keyring().require_role(Role::Maintainer, "listing existing copies")?;
     if target.client().location() == source.client().location() {
-        return Err(Failure::usage("--to names the source repository"));
+        return Err(Failure::usage("--to refers to the source repository"));
     }
     Ok(target)
 }
@@ -314,11 +314,11 @@ fn print_result(context: &Context, document: &CopyOutput<'_>) -> CommandResult {
                 format!("{name} was copied before, incomplete: {}", copy.short())
             }
             CopyResult::Forgotten { copy } => format!(
-                "{name} was forgotten there; `lifeboat undelete {} --repo {}` brings it back",
+                "{name} was forgotten there; `lifeboat undelete {} --repo {}` recovers it",
                 copy.short(),
                 escape::shell(&document.to)
             ),
-            CopyResult::Pruned => format!("not copied, forgotten and pruned here meanwhile: {name}"),
+            CopyResult::Pruned => format!("not copied, because it was forgotten and pruned in the source meanwhile: {name}"),
             CopyResult::Unreadable { why } => format!("not copied, damaged: {name}: {why}"),
         };
         text.push_str(&format!("{}\n", escape::text(&line)));
@@ -326,7 +326,7 @@ fn print_result(context: &Context, document: &CopyOutput<'_>) -> CommandResult {
             && lost.count > 0
         {
             let missing = format::counted(lost.count, "entry is", "entries are");
-            text.push_str(&format!("  {missing} incomplete in the copy, because of damage here\n"));
+            text.push_str(&format!("  {missing} incomplete in the copy, because of damage in the source\n"));
             for loss in lost.named.iter().take(LOST_PATHS_SHOWN) {
                 text.push_str(&format!("    {}\n", escape::text(&format!("{}: {}", loss.path, loss.why))));
             }

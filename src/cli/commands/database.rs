@@ -27,9 +27,9 @@ pub enum DatabaseCommand {
     /// Load a dump into a database
     ///
     /// Streams the dump from the snapshot into the database's own program (pg_restore, mariadb, sqlite3), or
-    /// writes the file where the server reads it, and compares the result with the facts recorded in the
-    /// dump: numbers of rows, checksums, the server's own verification. Only then does it replace an existing
-    /// database.
+    /// writes the file to where the server reads it. Then verifies the result against the information recorded in
+    /// the dump: row counts, checksums, and the server's own verification. An existing database is replaced only
+    /// after that.
     ///
     /// Existing data is only replaced with --replace. Without arguments, it lists what can be restored.
     Restore(Box<DatabaseRestoreArgs>),

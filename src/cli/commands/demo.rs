@@ -53,7 +53,7 @@ tags = [\"demo\"]
 /// nothing else and needs no configuration.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat demo": "Make files, back them up, destroy them, restore them, and explain each step.",
+    "lifeboat demo": "Create files, back them up, destroy them, restore them, and explain each step.",
     "lifeboat demo --dir /tmp/demo --keep": "The same, but keep everything for inspection.",
 })]
 pub struct Args {
@@ -133,11 +133,11 @@ fn conclude(output: &Output, scratch: &ScratchDir, verified: bool) -> CommandRes
     let verdict = if verified { "Everything was restored as it was." } else { "The demo FAILED." };
     let rest = if scratch.keep {
         format!(
-            "All of it is still there: cd {0}; export LIFEBOAT_CONFIG={0}/lifeboat.toml",
+            "The files were kept: cd {0}; export LIFEBOAT_CONFIG={0}/lifeboat.toml",
             escape::path(&scratch.path)
         )
     } else {
-        "The directory is removed now; --keep would leave it.".into()
+        "The directory is removed now; use --keep to keep it.".into()
     };
     output.text(&format!("\n{} {rest}\n", output.style.bold(verdict)))
 }
@@ -162,20 +162,20 @@ impl Demo<'_> {
         let data = self.scratch.path.join("data");
         self.introduce()?;
         self.chapter("Some data: small files, a large one, links, a sparse file")?;
-        sample::make(&data).map_err(failed("make the data in", &data))?;
-        let before = self.record("the data as made", &data)?;
-        self.chapter("A repository, opened by an age identity made for the occasion")?;
+        sample::make(&data).map_err(failed("create the data in", &data))?;
+        let before = self.record("the original data", &data)?;
+        self.chapter("A repository, opened by a new age identity")?;
         let recipient = self.make_key()?;
         self.lifeboat(&["init", "--recipient", &recipient])?;
         self.chapter("The first backup")?;
         self.backup()?;
-        self.chapter("Some work is done, and a second backup stores only what is new")?;
+        self.chapter("Some files change, and a second backup stores only what is new")?;
         sample::change(&data).map_err(failed("change the data in", &data))?;
-        let after = self.record("the data after some work", &data)?;
+        let after = self.record("the changed data", &data)?;
         self.backup()?;
         self.lifeboat(&["snapshots"])?;
-        self.chapter("Disaster: files overwritten, cut, deleted, one quietly corrupted")?;
-        sample::damage_files(&data).map_err(failed("ruin the data in", &data))?;
+        self.chapter("Disaster: files overwritten, truncated, deleted, one silently corrupted")?;
+        sample::damage_files(&data).map_err(failed("damage the data in", &data))?;
         let ruined = self.record("the data after the disaster", &data)?;
         let lost = after.differences(&ruined).len() as u64;
         self.print(&format!("   {} have changed", format::counted(lost, "entry", "entries")))?;
@@ -197,7 +197,7 @@ impl Demo<'_> {
             .map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
         let scratch = escape::path(&self.scratch.path);
         self.print(&format!(
-            "Lifeboat makes some files, backs them up, destroys them and brings them back.\n\n\
+            "Lifeboat creates some files, backs them up, destroys them and restores them.\n\n\
              $ cd {scratch}\n$ export LIFEBOAT_CONFIG={scratch}/lifeboat.toml"
         ))
     }
@@ -228,7 +228,7 @@ impl Demo<'_> {
     }
 
     fn record(&self, what: &str, tree: &Path) -> Result<TreeListing, Failure> {
-        let manifest = TreeListing::of(tree).map_err(failed("look at", tree))?;
+        let manifest = TreeListing::of(tree).map_err(failed("read", tree))?;
         self.print(&format!(
             "   {what}: {}, {}",
             format::counted(manifest.entries(), "entry", "entries"),
@@ -322,12 +322,12 @@ impl Demo<'_> {
     }
 
     fn compare(&mut self, what: &'static str, wanted: &TreeListing, tree: &Path) -> Result<(), Failure> {
-        let found = TreeListing::of(tree).map_err(failed("look at", tree))?;
+        let found = TreeListing::of(tree).map_err(failed("read", tree))?;
         let mut differences = wanted.differences(&found);
         let style = self.output.style;
         let entries = format::counted(wanted.entries(), "entry", "entries");
         let verdict = match differences.len() as u64 {
-            0 => style.green(&format!("{entries} compared, {}: all the same", format::size(wanted.bytes))),
+            0 => style.green(&format!("{entries} compared, {}: all identical", format::size(wanted.bytes))),
             count => style.red(&format!("{} of {entries} differ", format::count(count))),
         };
         self.print(&format!("   {verdict}"))?;

@@ -22,8 +22,8 @@ use crate::cli::values::{DiffSide, parse_diff_side};
 /// Lists everything that was added, removed or changed from A to B, and the kind of change: contents, mode,
 /// owner, times, link, attributes.
 ///
-/// The live tree is taken as a backup would take it, without what the snapshot's rules exclude. A live file
-/// is read unless its size differs or it is known to be the one that was saved. The exit status is 0
+/// The live tree is scanned as a backup would scan it, using the snapshot's exclude rules. A live file is
+/// read unless its size differs or it is known to be unchanged since the backup. The exit status is 0
 /// whether or not there are differences.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
@@ -52,7 +52,7 @@ pub struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = BrowseSession::new(context, Role::Maintainer, "comparing snapshots")?;
     let DiffSide::Snapshot(old) = &args.old else {
-        return Err(Failure::usage("the first side is a snapshot; the live tree is the second side"));
+        return Err(Failure::usage("the first side must be a snapshot; only the second side can be the live tree"));
     };
     let old_snapshot = opened.snapshot(&old.snapshot, &args.filter)?;
     let path = path_of(old.path.as_deref())?;
@@ -65,7 +65,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         DiffSide::Snapshot(new) => {
             let new_snapshot = opened.snapshot(&new.snapshot, &args.filter)?;
             if path_of(new.path.as_deref())?.to_bytes() != path.to_bytes() {
-                return Err(Failure::usage("both sides must name the same path"));
+                return Err(Failure::usage("both sides must specify the same path"));
             }
             diff_snapshots(&reading, &old_snapshot, &new_snapshot, &path, options, &mut see)
         }
@@ -92,7 +92,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.document(&summary)?;
     } else {
         context.output.note(&format!(
-            "{} added, {} removed, {} modified, {} of another type, {} with other metadata; size +{}, -{}",
+            "{} added, {} removed, {} modified, {} changed type, {} changed metadata; size +{}, -{}",
             summary.added,
             summary.removed,
             summary.modified,

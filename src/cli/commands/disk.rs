@@ -20,29 +20,30 @@ use operations::status::rotation::{add_copy, add_empty, sync_keys_and_config};
 
 use crate::cli::commands::replica::{self, ReplicaSyncArgs};
 
-/// Commands for disks that take turns.
+/// Commands for rotating disks.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum DiskCommand {
-    /// Add the empty disk that is mounted in the place of the repository's disk
+    /// Add the empty disk that is mounted at the repository's location to the rotation
     ///
     /// The disk gets the repository's keys and this machine's configuration, so the same kit opens it. The next backup
-    /// stores everything on it. From then on, swapping disks takes no command. Needs a restorer's key.
+    /// stores everything on it. From then on, you can swap disks without running a command. Requires a restorer's key.
     ///
-    /// A disk that has the repository already is only given the name. If the disks are a replica, the empty one is filled.
+    /// A disk that already has the repository only gets the name. If the rotating disks are a replica, the empty disk
+    /// is filled.
     #[command(after_help = examples! {
-        "lifeboat disk add": "Use the new disk too, or instead of a broken one.",
-        "lifeboat disk add blue": "The same, under the name that is on its sticker.",
+        "lifeboat disk add": "Add the new disk, as an extra disk or to replace a broken one.",
+        "lifeboat disk add blue": "The same, with the name written on the disk.",
     })]
     Add(DiskAddArgs),
     /// Show the age of each disk's last backup, and which disk is due next
     #[command(after_help = examples! { "lifeboat disk list": "Which disk is this, and which one should I fetch?", })]
     List,
-    /// Give up a disk that is lost, broken or retired
+    /// Remove a lost, broken or retired disk from the rotation
     ///
-    /// Nothing on the disk changes, and it can still be restored from. This machine no longer asks for it.
-    #[command(after_help = examples! { "lifeboat disk remove disk-2": "That disk will not come back.", })]
+    /// The disk is not modified, and you can still restore from it. This machine no longer asks for it.
+    #[command(after_help = examples! { "lifeboat disk remove disk-2": "Stop expecting disk-2.", })]
     Remove {
-        /// Its name, as `disk list` shows it
+        /// The disk's name, as `disk list` shows it
         #[arg(value_name = "NAME")]
         name: String,
     },
@@ -54,7 +55,7 @@ pub struct DiskAddArgs {
     #[arg(value_name = "NAME", value_parser = |name: &str| name_error(name).map_or(Ok(name.to_owned()), Err))]
     pub name: Option<String>,
 
-    /// The disk was cloned from another one; tell them apart from now on
+    /// The disk is a clone of another disk; treat them as separate disks from now on
     #[arg(long)]
     pub copy: bool,
 }
@@ -93,8 +94,8 @@ pub(crate) fn run(command: &DiskCommand, context: &Context) -> CommandResult {
 
 fn add(args: &DiskAddArgs, mut choice: RepositoryChoice, context: &Context) -> Result<(), Failure> {
     if Scheme::of(&choice.url).has_policy() {
-        return Err(Failure::usage("disks take turns in a directory, here or behind sftp://")
-            .hint("run this where they are mounted"));
+        return Err(Failure::usage("disk rotation requires a local directory or an sftp:// address")
+            .hint("run this command on the machine where the disks are mounted"));
     }
     // A repository created by `setup` has no passphrase, so one in the environment is meant for something else.
     choice.identity_files.extend(context.setup_key_file(&choice.url).map(Into::into));
@@ -133,9 +134,10 @@ fn add(args: &DiskAddArgs, mut choice: RepositoryChoice, context: &Context) -> R
     });
     let name = escape::text(noted.disks.last().map_or("", |disk| &disk.name));
     context.output.note(&if is_known {
-        format!("This is {name}, which has the repository already, and takes backups. If it is a clone of that disk, run this with --copy.")
+        format!("This is {name}: it already has the repository, and accepts backups. If it is a clone of that disk, add --copy.")
     } else {
-        format!("Added {name}: write that on it. The next backup fills it. `lifeboat disk remove NAME` gives up a disk that is gone.")
+        format!("Added {name}: label the disk with that name. The next backup fills it. \
+        To remove a lost disk, run `lifeboat disk remove NAME`.")
     });
     let settings = context.settings()?;
     let mut jobs = settings.job.values().filter(|job| settings.repository_of(job) == choice.name.as_deref());
@@ -154,7 +156,7 @@ fn ensure_name_unused(name: Option<&String>, at: &RotationStatus, is_here: bool)
         .filter(|disk| !is_here || at.rotation.disks.last() != Some(disk))
     {
         Some(disk) => Err(Failure::usage(format!("there is already a disk {}", disk.name)).hint(format!(
-            "choose another name; if that disk is gone, first run `lifeboat disk remove {}`",
+            "choose another name; if that disk is no longer in use, first run `lifeboat disk remove {}`",
             disk.name
         ))),
         None => Ok(()),
@@ -167,7 +169,7 @@ fn fill_replica(args: &DiskAddArgs, choice: &RepositoryChoice, context: &Context
     let empty: Vec<_> = local().filter(|(_, dir)| !disks::has_repository(dir)).collect();
     let mirrors: Vec<_> = local().filter(|(spec, _)| spec.role.as_str() == "mirror").collect();
     let (([(spec, dir)], _) | ([], [(spec, dir)])) = (&empty[..], &mirrors[..]) else {
-        return Err(Failure::usage("it is not clear which replica this disk is")
+        return Err(Failure::usage("cannot determine which replica this disk belongs to")
             .hint("fill it with `lifeboat replica sync NAME`"));
     };
     if args.copy || !empty.is_empty() {
@@ -199,7 +201,7 @@ fn fill_replica(args: &DiskAddArgs, choice: &RepositoryChoice, context: &Context
                 .for_each(|(disk, name)| disk.name.clone_from(name));
         });
         noted.disks.last().inspect(|disk| {
-            context.output.note(&format!("This is {}: write that on it.", escape::text(&disk.name)))
+            context.output.note(&format!("This is {}: label the disk with that name.", escape::text(&disk.name)))
         });
     }
     Ok(outcome)
@@ -209,7 +211,7 @@ fn remove(name: &str, choice: &RepositoryChoice, context: &Context) -> Result<()
     let all = rotation::rotations(context, choice);
     let Some(at) = all.iter().find(|at| at.rotation.named(name).is_some()) else {
         return Err(
-            Failure::usage(format!("there is no disk {name}")).hint("`lifeboat disk list` names them")
+            Failure::usage(format!("there is no disk {name}")).hint("`lifeboat disk list` lists the disks")
         );
     };
     rotation::update(context, &at.location, |all| {

@@ -24,14 +24,14 @@ use crate::cli::values::parse_secret;
 /// correctly, 3 if something could not be compared, 4 if something was restored incorrectly, 5 if it took too
 /// long or the data is too old.
 ///
-/// Loading databases needs root. Drills are listed, shown and verified without the repository.
+/// Loading databases requires root. Listing, showing and verifying drills does not require the repository.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat drill": "Restore and compare the newest snapshot of every job, and sign the result.",
     "lifeboat drill web1 --rto 4h --rpo 24h": "Only the jobs of one host, measured against objectives.",
-    "lifeboat drill --sample 5%": "Restore a part of the files, a different one each time: for every night.",
+    "lifeboat drill --sample 5%": "Restore a different sample of the files each time; suits nightly drills.",
     "lifeboat drill web1 --boot --check pg_isready":
-        "Rebuild web1 into an image, start it in QEMU without a network, and run a check inside.",
+        "Rebuild web1 into an image, boot it in QEMU without a network, and run a check inside.",
     "lifeboat drill web1.toml":
         "Rehearse a plan file with its services and checks; see lifeboat-plan-file(5).",
     "lifeboat drill --without-cache --without-replica paris":
@@ -53,7 +53,7 @@ pub struct DrillRunArgs {
     #[arg(value_name = "JOB|HOST|PLAN")]
     pub names: Vec<String>,
 
-    /// Drill the jobs of other hosts that [fleet.NAME] covers, besides any that are named
+    /// Drill the jobs of the other hosts that [fleet.NAME] covers, in addition to any specified jobs
     #[arg(long)]
     pub fleet: bool,
 
@@ -61,21 +61,21 @@ pub struct DrillRunArgs {
     #[arg(long)]
     pub random: bool,
 
-    /// Restore only this share of the files; databases are still loaded whole
+    /// Restore only this percentage of the files; databases are still loaded in full
     ///
-    /// At least about 100 files of each job, different ones each time. The recovery time is not judged.
+    /// At least about 100 files of each job, different ones each time. The recovery time is not evaluated.
     #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
     pub sample: Option<f64>,
 
-    /// Restore below this directory (default: /var/tmp or $TMPDIR, whichever has more room)
+    /// Restore below this directory (default: /var/tmp or $TMPDIR, whichever has more free space)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
 
-    /// The recovery time objective, such as 4h (default: that of the configuration)
+    /// The recovery time objective, such as 4h (default: from the configuration)
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub rto: Option<Duration>,
 
-    /// How old the data may be, such as 24h (default: the `rpo` that the job's host has stated)
+    /// How old the data may be, such as 24h (default: the `rpo` that the job's host has declared)
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub rpo: Option<Duration>,
 
@@ -93,17 +93,17 @@ pub struct DrillRunArgs {
     #[arg(long, conflicts_with_all = ["sample", "without_replica"])]
     pub tool_less: bool,
 
-    /// Rebuild each host inside QEMU, and start it there without a network; saved disks start too
+    /// Rebuild each host inside QEMU, and boot it without a network; saved disk images are booted too
     ///
-    /// Needs a backup of / with the system's state; see lifeboat-drills(7).
+    /// Requires a backup of / with the system state; see lifeboat-drills(7).
     #[arg(long, conflicts_with_all = ["sample", "tool_less"])]
     pub boot: bool,
 
-    /// A command that must succeed in the started machine, besides the job's `boot_checks`; repeatable
+    /// A command that must succeed in the booted machine, in addition to the job's `boot_checks`; repeatable
     #[arg(long, value_name = "COMMAND", requires = "boot")]
     pub check: Vec<String>,
 
-    /// How long the machine may take to come up (default: 10m with KVM, 30m without)
+    /// Timeout for the machine to boot (default: 10m with KVM, 30m without)
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "boot")]
     pub boot_timeout: Option<Duration>,
 
@@ -111,7 +111,7 @@ pub struct DrillRunArgs {
     #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "boot")]
     pub memory: Option<u64>,
 
-    /// Read the passphrase of a LUKS container whose header was saved from a file, as in luks-root=FILE; repeatable
+    /// Read a passphrase from a file, for a LUKS container whose header was saved, as in luks-root=FILE; repeatable
     #[arg(long, value_name = "NAME=FILE", value_parser = parse_secret, requires = "boot")]
     pub secret: Vec<(String, PathBuf)>,
 
@@ -122,11 +122,11 @@ pub struct DrillRunArgs {
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
 
-    /// Who approved it
+    /// Who approved the drill
     #[arg(long, value_name = "NAME")]
     pub approved_by: Option<String>,
 
-    /// Who is responsible for the findings (default: who runs the drill)
+    /// Who is responsible for the findings (default: the person who runs the drill)
     #[arg(long, value_name = "NAME")]
     pub owner: Option<String>,
 }
@@ -162,7 +162,7 @@ pub enum DrillCommand {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct DrillShowArgs {
-    /// The drill: the beginning of its id, `latest`, or a file
+    /// The drill: an id prefix, `latest`, or a file
     #[arg(value_name = "DRILL", default_value = "latest")]
     pub drill: String,
 

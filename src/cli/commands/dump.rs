@@ -24,11 +24,11 @@ use crate::cli::values::parse_snapshot_path;
 ///
 /// Writes a directory, or a whole snapshot, as a tar archive (POSIX.1-2001), without temporary files.
 ///
-/// Owners by name and number, times, links, devices, ACLs and extended attributes are kept; GNU tar sets them
-/// again with `tar --acls --xattrs --xattrs-include='*' -xp`. Names are relative.
+/// Owners by name and number, times, links, devices, ACLs and extended attributes are kept; GNU tar restores them
+/// with `tar --acls --xattrs --xattrs-include='*' -xp`. Names are relative.
 ///
-/// Sockets are left out, and named on standard error. Files that were not backed up completely are named as
-/// well, and the exit status is 3.
+/// Sockets are skipped and listed on standard error. Files that were not backed up completely are listed
+/// as well, and cause exit status 3.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat dump latest:/etc | tar -t": "Look at one directory as an archive.",
@@ -96,7 +96,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             Err(Failure::new(
                 kind,
                 format!(
-                    "{} could not be read completely and have zeros in their place: {}",
+                    "{} could not be read completely, and the missing data was replaced with zeros: {}",
                     format::counted(report.damaged, "file", "files"),
                     paths.join(", ")
                 ),

@@ -26,7 +26,7 @@ use engine::text::{escape, format};
 ///
 /// Shows the id and time of the snapshot, then the size, modification time and path of each.
 ///
-/// `*` and `?` match within one name, `**` also matches slashes, and `[a-z]` and `{one,two}` one of several.
+/// `*` and `?` match within one name, `**` also matches slashes, and `[a-z]` and `{one,two}` match alternatives.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat find 'nginx.conf'": "Which snapshots have it, and where?",
@@ -126,7 +126,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         let similar = if similar.is_empty() {
             String::new()
         } else {
-            format!("; there is {}", escape::text(&similar.join(", ")))
+            format!("; similar names: {}", escape::text(&similar.join(", ")))
         };
         let searched = format::counted(chosen.len() as u64, "snapshot", "snapshots");
         context.output.note(&format!("nothing found in {searched} for {}{similar}", describe_criteria(args)));

@@ -23,25 +23,25 @@ use crate::cli::commands::prune;
 ///
 /// Applies a retention policy separately to the snapshots of each job on each host; snapshots without a job
 /// are grouped by host and sources. A job's configured policy covers only this machine, unless --host or the
-/// job's `retention_hosts` names others; that of [fleet.NAME] covers other hosts. A policy given here covers
-/// all hosts. Each line says why a snapshot stays, or which newer one is kept instead.
+/// job's `retention_hosts` lists other hosts. The policy of [fleet.NAME] covers other hosts. A policy on the command
+/// line covers all hosts. Each output line says why a snapshot is kept, or which newer one is kept instead.
 ///
 /// Forgotten snapshots are hidden at once. `lifeboat prune` frees their space; until then, `lifeboat
-/// undelete` brings them back. For safety, a policy forgets nothing if it would keep nothing, or if the job
-/// is overdue. The last snapshot before the sources shrank to less than half stays, and so do snapshots that
-/// a wrong clock has dated in the future; you can forget them by name. Running backups are not disturbed.
+/// undelete` recovers them. For safety, a policy forgets nothing if it would keep nothing, or if the job is
+/// overdue. It also keeps the last snapshot before the sources shrank to less than half, and snapshots dated
+/// in the future by a wrong clock; you can forget these by name. Running backups are not affected.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat forget home": "Apply [job.home.retention] of the configuration.",
     "lifeboat forget --keep-daily 7 --keep-weekly 5 --keep-monthly 12 --dry-run":
-        "Show what such a policy would forget of every job, and why the others stay.",
-    "lifeboat forget home --simulate 1y": "Show what the policy would leave after another year.",
+        "Show which snapshots of each job this policy would forget, and why it keeps the others.",
+    "lifeboat forget home --simulate 1y": "Show what the policy would keep after another year.",
     "lifeboat forget 4f1c2a77 --prune": "Forget one snapshot and free its space.",
 })]
 pub struct Args {
-    /// Jobs of the configuration, or snapshots: `latest`, `latest@HOST`, or the beginning of an id
+    /// Configured jobs, or snapshots: `latest`, `latest@HOST`, or an id prefix
     ///
-    /// By default, all jobs and fleets that have a policy; if a policy is given here, all snapshots.
+    /// By default, all jobs and fleets that have a policy; with a policy on the command line, all snapshots.
     #[arg(value_name = "JOB|SNAP")]
     pub names: Vec<String>,
 
@@ -49,21 +49,22 @@ pub struct Args {
     #[arg(long, value_name = "NAME", value_parser = parse_host)]
     pub host: Vec<String>,
 
-    /// Apply the policies of [fleet.NAME] to other hosts, besides those of any jobs that are named
+    /// Apply the policies of [fleet.NAME] to other hosts, in addition to the policies of any specified jobs
     #[arg(long)]
     pub fleet: bool,
 
-    /// Apply the policy to jobs that are overdue, and to the last snapshots before a source shrank, too
+    /// Also apply the policy to overdue jobs, and to the last snapshots before a source shrank
     #[arg(long)]
     pub force: bool,
 
-    /// Apply the policy to imported snapshots too, which otherwise all stay
+    /// Apply the policy to imported snapshots too, which are otherwise always kept
     #[arg(long)]
     pub imported: bool,
 
     /// Show which snapshots would be left after this time if backups continue, and forget nothing
     ///
-    /// Backups and `forget` run by the job's schedule. Without one, backups continue at their usual rate.
+    /// The simulation runs backups and `forget` on the job's schedule. Without a schedule, backups continue at their
+    /// usual rate.
     #[arg(long, value_name = "INTERVAL", value_parser = parse_simulation, conflicts_with = "prune")]
     pub simulate: Option<Duration>,
 
@@ -200,7 +201,7 @@ fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &ForgetOptio
         (_, false) if args.prune => format!("{counted} forgotten\n"),
         (_, false) => format!(
             "{counted} forgotten; `lifeboat prune` frees the space, and until then `lifeboat undelete` \
-             brings them back\n"
+             recovers them\n"
         ),
     })
 }

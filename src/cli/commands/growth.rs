@@ -20,10 +20,10 @@ use engine::text::table::TextTable;
 
 /// Show which directories make the backups grow
 ///
-/// Shows the bytes that a snapshot, or all snapshots of a period, added to the repository, by directory and
-/// the largest first. A directory includes those below it, and is left out if one of them has all its bytes.
+/// Shows the bytes that a snapshot, or all snapshots in a period, added to the repository, by directory,
+/// largest first. A directory includes its subdirectories, and is omitted if one of them accounts for all its bytes.
 ///
-/// Data counts for the oldest snapshot that has it. So a file that was renamed or copied adds nothing, and a
+/// Data is attributed to the oldest snapshot that contains it. So a file that was renamed or copied adds nothing, and a
 /// large file adds only the parts that changed. STORED is the size after compression.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
@@ -32,7 +32,7 @@ use engine::text::table::TextTable;
     "lifeboat growth latest~1 --below /var --depth 2": "A closer look at one snapshot.",
 })]
 pub struct Args {
-    /// These snapshots (default: the newest): `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// These snapshots (default: the newest): `latest@HOST`, `latest~1`, a time, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot, conflicts_with_all = ["since", "until"])]
     pub snapshots: Vec<SnapshotName>,
 
@@ -48,7 +48,7 @@ pub struct Args {
     #[arg(long, value_name = "PATH")]
     pub below: Option<PathBuf>,
 
-    /// Only directories at most this many levels below the top, or below --below
+    /// Only directories at most this many levels below the root, or below the --below path
     #[arg(long, value_name = "N")]
     pub depth: Option<usize>,
 

@@ -21,18 +21,19 @@ use engine::text::{escape, format};
 
 /// List the versions of one file
 ///
-/// Shows each snapshot in which the contents of PATH differ from the snapshot before, by host and oldest
-/// first, and the command that restores one. A new time, owner or mode alone makes no new version. For a
-/// directory, any change below it does.
+/// Lists each snapshot in which the contents of PATH differ from the previous snapshot, by host and oldest
+/// first, and shows the command that restores a version. A change of only the time, owner or mode is not a
+/// new version. For a directory, any change below it is a new version.
 ///
-/// A relative path begins at the working directory or, if no snapshot has that, at the top of the snapshots.
+/// A relative path is resolved against the working directory or, if no snapshot contains that path, against the
+/// root of the snapshots.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat history /etc/nginx/nginx.conf": "When did it change, and how do I get an older version?",
     "lifeboat history /etc/fstab --host web1": "Only on one host.",
 })]
 pub struct Args {
-    /// The file, as it was named on the machine that was backed up
+    /// The file's path on the machine that was backed up
     #[arg(value_name = "PATH")]
     pub file: PathBuf,
 
@@ -44,7 +45,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut path = path_of(Some(&normalize_path(&args.file)))?;
     if path.is_root() {
         return Err(
-            Failure::usage("name a file or directory below /").hint("`lifeboat snapshots` lists snapshots")
+            Failure::usage("specify a file or directory below /").hint("`lifeboat snapshots` lists snapshots")
         );
     }
     let opened = BrowseSession::new(context, Role::Maintainer, "listing versions")?;
@@ -132,7 +133,7 @@ fn table(versions: &[PathVersion]) -> TextTable {
             VersionChange::New => "new",
             VersionChange::Changed => "changed",
             VersionChange::Gone => "gone",
-            VersionChange::Unreadable => "unreadable at the backup",
+            VersionChange::Unreadable => "unreadable during the backup",
             VersionChange::Excluded => "excluded",
             VersionChange::Unchanged => "saved again, unchanged",
         }

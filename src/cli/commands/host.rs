@@ -18,51 +18,51 @@ use engine::repo::hosts::notes::HostDirective;
 /// Commands for the hosts of a repository; see lifeboat-fleet(7).
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum HostCommand {
-    /// Give a host a writer's key, and write the file with which it joins
+    /// Create a writer's key and a join file for a host
     ///
-    /// The file has the repository's address, its fingerprint and the host's key: keep it secret. `lifeboat
+    /// The file contains the repository's address, its fingerprint and the host's key: keep it secret. `lifeboat
     /// setup --join FILE` on the host does the rest. From now on the host is expected to back up.
     ///
-    /// Running it again writes the same file, and adds no key. Needs a restorer's key.
+    /// Running it again writes the same file, and adds no key. Requires a restorer's key.
     #[command(after_help = examples! {
         "lifeboat host add web1": "Write web1.join, for `lifeboat setup --join web1.join` on that host.",
         "lifeboat host add web2 --group web --recipient web2.pub":
-            "The host has made its own key, so the file holds no secret.",
+            "Use the host's own public key, so that the file contains no secret.",
     })]
     Add(HostAddArgs),
     /// List every host and job in the repository, with its state
     ///
-    /// Each job is judged by the objectives that its host has stated. Needs a maintainer's key.
+    /// Each job is evaluated against the objectives that its host has declared. Requires a maintainer's key.
     #[command(after_help = examples! {
-        "lifeboat host list": "Who backs up here, and is anybody late?",
+        "lifeboat host list": "Show which hosts back up here, and which are overdue.",
     })]
     List,
-    /// Stop expecting backups of a host or a job; its snapshots stay
+    /// Stop expecting backups of a host or a job; its snapshots are kept
     ///
-    /// It raises no alarms and is not drilled, and configured retention leaves it alone. Its key stays valid:
-    /// see `lifeboat key remove`. It is watched again if it gets a new key, or makes a backup more than a day
+    /// A retired host or job raises no alarms, is not drilled, and is skipped by configured retention. Its key stays
+    /// valid: see `lifeboat key remove`. Monitoring resumes if it gets a new key, or makes a backup more than a day
     /// later.
     #[command(after_help = examples! {
-        "lifeboat host retire web1 --reason replaced": "The machine is gone for good.",
-        "lifeboat host retire db1/archive": "Only one job has ended.",
-        "lifeboat host retire 'app[app2]'": "Only one of the machines that back up as app.",
+        "lifeboat host retire web1 --reason replaced": "Retire a machine that was decommissioned.",
+        "lifeboat host retire db1/archive": "Retire only one job.",
+        "lifeboat host retire 'app[app2]'": "Retire only one of the machines that back up as app.",
     })]
     Retire(HostMarkArgs),
-    /// Raise no alarms for a host or a job for some time
+    /// Temporarily suppress alarms for a host or a job
     #[command(after_help = examples! {
-        "lifeboat host pause laptop7 --for 14d --reason holiday": "After two weeks it is watched again.",
+        "lifeboat host pause laptop7 --for 14d --reason holiday": "Monitoring resumes after two weeks.",
     })]
     Pause(PauseArgs),
-    /// Watch a paused or retired host or job again
+    /// Resume monitoring a paused or retired host or job
     #[command(after_help = examples! {
-        "lifeboat host resume laptop7": "It is back early.",
+        "lifeboat host resume laptop7": "End the pause early.",
     })]
     Resume(HostMarkArgs),
 
-    /// Say that a host goes on under another name
+    /// Record that a host has been renamed
     ///
-    /// The old name is retired, and retention counts its snapshots with those of the new one. They keep the
-    /// name under which they were made. A writer's key is for one name: `lifeboat host add` makes another.
+    /// The old name is retired, and retention treats the snapshots of both names as one group. Existing snapshots keep
+    /// their original host name. A writer's key is valid for one name only: create a new key with `lifeboat host add`.
     #[command(after_help = examples! {
         "lifeboat host rename web1 shop": "web1 is called shop now.",
     })]
@@ -83,15 +83,15 @@ pub struct HostAddArgs {
     #[arg(long, value_name = "URL")]
     pub url: Option<String>,
 
-    /// The host's own public key, or a file with it; no key is made then
+    /// The host's own public key, or a file that contains it; no key is generated then
     #[arg(long, value_name = "KEY|FILE")]
     pub recipient: Option<String>,
 
-    /// The public key with which the host logs in at `lifeboat serve`, for its line in authorized_keys
+    /// The host's public SSH key for `lifeboat serve`, used in its authorized_keys line
     #[arg(long, value_name = "KEY|FILE")]
     pub ssh_key: Option<String>,
 
-    /// The most that the host may keep at `lifeboat serve`, for the same line
+    /// The host's storage quota for `lifeboat serve`, used in its authorized_keys line
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     pub quota: Option<u64>,
 
@@ -99,18 +99,18 @@ pub struct HostAddArgs {
     #[arg(long, value_name = "NAME")]
     pub group: Option<String>,
 
-    /// Make a key even though the host has one that was made elsewhere
+    /// Generate a key even if the host already has one that was generated elsewhere
     #[arg(long, conflicts_with = "recipient")]
     pub another_key: bool,
 }
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct HostMarkArgs {
-    /// Hosts, or single jobs of theirs
+    /// Hosts, or individual jobs
     #[arg(value_name = "HOST|HOST/JOB", required = true)]
     pub names: Vec<String>,
 
-    /// A remark, shown by `host list`
+    /// A comment, shown by `host list`
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
 }
@@ -132,11 +132,11 @@ pub struct PauseArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct RenameArgs {
-    /// The name under which the host has backed up
+    /// The host's old name
     #[arg(value_name = "OLD")]
     pub old: String,
 
-    /// The name under which it backs up from now on
+    /// The host's new name
     #[arg(value_name = "NEW", value_parser = parse_host)]
     pub new: String,
 }
@@ -157,7 +157,7 @@ pub(crate) fn run(command: &HostCommand, context: &Context) -> CommandResult {
         }
         HostCommand::Resume(args) => mark::run(args, &HostDirective::new(HostAction::Resume, now), context),
         HostCommand::Rename(RenameArgs { old, new }) if old == new || old.contains(['/', '[']) => {
-            Err(Failure::usage("name a whole host, and another name for it"))
+            Err(Failure::usage("specify a host (not a job), and a different name for it"))
         }
         HostCommand::Rename(RenameArgs { old, new }) => {
             let args = HostMarkArgs { names: vec![old.clone()], reason: Some(format!("renamed to {new}")) };

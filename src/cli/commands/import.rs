@@ -1,4 +1,4 @@
-//! `lifeboat import`: makes snapshots of what other programs have saved.
+//! `lifeboat import`: imports backups from other programs as snapshots.
 
 mod report;
 mod restic;

@@ -45,22 +45,22 @@ const KEYS_PREFIX: &str = ObjectKind::Slot.prefix();
 
 /// Create a repository
 ///
-/// Creates a repository in an empty place.
+/// Creates a repository in an empty location.
 ///
-/// Without a recipient, it asks for a passphrase on a terminal, or takes one from the usual sources. The new
-/// repository has one key slot for each recipient, each with all rights: give hosts keys with fewer rights by
-/// `lifeboat key add --role writer`. Copy the fingerprint that it prints into the configuration.
+/// Without a recipient, it prompts for a passphrase on a terminal, or reads one from the usual sources. The new
+/// repository has one key slot for each recipient, each with full permissions. Give hosts restricted keys with
+/// `lifeboat key add --role writer`. Copy the printed fingerprint into the configuration.
 ///
-/// At the address in a configuration of `setup`, the recipient is this machine's key. On a new disk there, it does what
-/// `lifeboat disk add` does, unless it is given a recipient or a passphrase.
+/// If the address is the one that `setup` configured, the recipient is this machine's key. On a new disk at that
+/// address, `init` acts like `lifeboat disk add`, unless you pass a recipient or a passphrase.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat init --repo /backup/repo": "Ask for a passphrase, which gives all rights.",
-    "lifeboat init --repo /backup/repo --recipient age1…": "Make a repository that an age identity opens.",
+    "lifeboat init --repo /backup/repo": "Ask for a passphrase, which grants full permissions.",
+    "lifeboat init --repo /backup/repo --recipient age1…": "Create a repository that an age identity opens.",
     "lifeboat init --repo s3://offsite/repo --like /backup/repo":
-        "Make a second repository for copies of the snapshots in the first.",
+        "Create a second repository for copies of the snapshots in the first.",
     "lifeboat init --repo /backup/repo --recipient ~/.ssh/id_ed25519.pub --passphrase":
-        "Make one that an ssh key or a passphrase opens.",
+        "Create a repository that an ssh key or a passphrase opens.",
 })]
 pub struct Args {
     /// Let this age or ssh public key, or the keys in this file, open the repository
@@ -83,7 +83,7 @@ pub struct Args {
     #[command(flatten)]
     pub other: OtherKeys,
 
-    /// A remark on the first key slots, shown by `key list`
+    /// A comment on the first key slots, shown by `key list`
     #[arg(long, value_name = "TEXT")]
     pub label: Option<String>,
 
@@ -91,7 +91,7 @@ pub struct Args {
     #[arg(long, hide = true)]
     pub allow_unsafe_store: bool,
 
-    /// Do not name the next command; `setup` runs it itself
+    /// Do not print the next command; `setup` runs it itself
     #[arg(long, hide = true)]
     pub no_next: bool,
 }
@@ -109,7 +109,7 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => {
-            return Err(Failure::new(ErrorKind::Failed, format!("cannot look into {shown}: {error}")));
+            return Err(Failure::new(ErrorKind::Failed, format!("cannot list {shown}: {error}")));
         }
     };
     let names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
@@ -234,8 +234,8 @@ fn create(
         init::create(model, &client, recipients, &label, context.clock.now(), &prompts())?;
     if !config.has_exclusive_create() {
         context.output.warn(&escape::lines(&format!(
-            "warning: {} lets racing writers replace each other's objects; backups are safe there, but only \
-             one host at a time may collect garbage or run a runbook",
+            "warning: {} lets concurrent writers overwrite each other's objects; backups are safe there, but only \
+             one host at a time may prune or run a runbook",
             client.location()
         )));
     }
@@ -243,8 +243,8 @@ fn create(
         client.servers().iter().filter(|(_, facts)| facts.as_ref().is_some_and(|it| it.lacks_sync))
     {
         context.output.warn(&escape::lines(&format!(
-            "warning: {location} cannot be told to write to its disk; if that server loses power, a backup that \
-             has just ended may be lost or damaged: run `lifeboat check --read-data` then"
+            "warning: {location} does not support flushing writes to disk; if that server loses power, a backup that \
+             has just finished may be lost or damaged: run `lifeboat check --read-data` afterwards"
         )));
     }
     // Anything remembered about this location is obsolete, because this repository is new.
@@ -286,7 +286,8 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         create(args, &choice, &recipients, context)?
     };
     if had_one && !is_plain {
-        context.output.warning("this machine no longer accepts the repository that was here before; if their disks are to take turns, see `lifeboat man rotating-disks`");
+        context.output.warning("this machine no longer accepts the previous repository at this location; \
+        to rotate the disks of both, see `lifeboat man rotating-disks`");
     }
     let fingerprint = repository.config().fingerprint();
     if context.output.json {
@@ -318,7 +319,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             "{} repository at {}\nid           {}\nfingerprint  {fingerprint}\nopens with   \
              {}\n\nKeep the key or passphrase where it survives a disaster: without it, nothing can be \
              restored.\n{}",
-            if is_plain && had_one { "added this disk to the" } else { "made a" },
+            if is_plain && had_one { "added this disk to the" } else { "created a" },
             escape::text(&repository.client().location()),
             repository.id(),
             escape::lines(&slots.join("\n             ")),

@@ -19,37 +19,37 @@ use crate::cli::values::{Choices, one_of};
 pub enum KeyCommand {
     /// List key slots: name, role, label, and what opens them
     ///
-    /// Needs no key: it lists what the store shows to anyone, unverified. The slot that the current key or
-    /// passphrase opens is marked.
+    /// Requires no key: it lists the store's public information, without verifying it. The slot that the current
+    /// key or passphrase opens is marked.
     #[command(after_help = examples! {
         "lifeboat key list": "Who can open the repository, and what may they do?",
     })]
     List,
 
-    /// Let one more key or passphrase open the repository
+    /// Add a key or passphrase that opens the repository
     ///
-    /// Adds nothing if it already has a slot with the same role, host, label and group.
+    /// Adds nothing if the key already has a slot with the same role, host, label and group.
     #[command(after_help = examples! {
         "lifeboat key add --role writer --host web1 --recipient age1…":
             "Let a host back up; it cannot read old data.",
         "lifeboat key add --role writer --host web2 --group web --recipient age1…":
             "The same, and hosts of the group `web` share stored data.",
         "lifeboat key add --role restorer --recipient admin-keys.txt --label 'on-call'":
-            "Let the people whose keys are in a file do everything.",
+            "Grant full permissions to every key listed in a file.",
         "lifeboat key add --role maintainer --new-passphrase":
-            "Ask for a passphrase that opens the maintainer's role.",
+            "Ask for a passphrase for the maintainer role.",
     })]
     Add(KeyAddArgs),
 
     /// Remove a key: it no longer opens the repository, and its future snapshots are invalid
     ///
-    /// Its existing snapshots stay; forget those that you do not trust. Backups no longer rely on data that
-    /// it stored, and store that data again, unless `lifeboat check --read-data` has verified it. The former
-    /// owner may have kept the repository's keys: if the key was stolen, also run `lifeboat key rotate`. The
-    /// last slot of a restorer cannot be removed. Exit status 6: a replica that could not be reached still
-    /// has the slot, until this machine's next backup, or `lifeboat replica sync` on any machine.
+    /// Snapshots already signed with the key are kept; forget any that you do not trust. Backups no longer reuse
+    /// data that the key stored, and store that data again, unless `lifeboat check --read-data` has verified it.
+    /// The former owner may have kept the repository's keys: if the key was stolen, also run `lifeboat key rotate`.
+    /// The last restorer slot cannot be removed. Exits with status 6 if a replica was unreachable: it keeps the
+    /// slot until this machine's next backup, or until `lifeboat replica sync` runs on any machine.
     #[command(after_help = examples! {
-        "lifeboat key remove writer-web1-5d02a9f1": "Remove the slot of this name.",
+        "lifeboat key remove writer-web1-5d02a9f1": "Remove the slot with this name.",
         "lifeboat key remove web1": "Remove the slot with this label, if it is the only one.",
         "lifeboat key remove old-laptop --not-stolen":
             "Remove the slot of a replaced key, whose snapshots remain trusted.",
@@ -58,39 +58,39 @@ pub enum KeyCommand {
 
     /// Give the repository new keys for everything that is stored from now on
     ///
-    /// Every remaining key slot gets them; nothing has to be done on the hosts. Data stored earlier can still
+    /// Every remaining key slot gets the new keys; nothing has to be done on the hosts. Data stored earlier can still
     /// be read with the old keys, even by somebody who has stolen them. Exported keys do not open new data:
     /// export them again. An interrupted run changes nothing, and can be repeated.
     #[command(after_help = examples! {
-        "lifeboat key remove laptop": "The laptop with this key was stolen: it no longer opens anything.",
-        "lifeboat key rotate": "Afterwards: the stolen key cannot read new data.",
+        "lifeboat key remove laptop": "First remove the key of a stolen laptop.",
+        "lifeboat key rotate": "Then rotate, so that the stolen key cannot read new data.",
     })]
     Rotate,
 
     /// Change a passphrase
     ///
     /// Creates a slot for the new passphrase, and deletes the one that the old passphrase opens. Anyone who
-    /// knows the old passphrase and has a copy of the old slot can still open that copy. Exit status 6: so
-    /// can a replica that could not be reached, until `lifeboat replica sync` has run on any machine.
+    /// knows the old passphrase and has a copy of the old slot can still open that copy. Exits with status 6 if a
+    /// replica was unreachable: it keeps the old slot until `lifeboat replica sync` runs on any machine.
     #[command(after_help = examples! {
         "lifeboat key passwd": "Ask for the old passphrase, and for a new one twice.",
         "lifeboat key passwd --passphrase-file old --new-passphrase-file new": "The same for scripts.",
     })]
     Passwd(PasswdArgs),
 
-    /// Write the repository's own private keys to a file, for recovery with stock tools
+    /// Write the repository's own private keys to a file, for recovery with standard tools
     ///
     /// Anyone with this file can read everything, and removing a slot does not change that.
     #[command(after_help = examples! {
         "lifeboat key export --output lifeboat-export.txt":
-            "Keep this file offline: stock age reads the repository with it.",
+            "Keep this file offline: the standard age tool can read the repository with it.",
     })]
     Export(ExportArgs),
 
     /// Accept a repository by its fingerprint
     ///
-    /// A repository's fingerprint is remembered when it is first used; a different one at the same place is
-    /// refused. This command accepts the present repository if it has the given fingerprint. Compare it with
+    /// A repository's fingerprint is remembered when it is first used; a different one at the same location is
+    /// refused. This command accepts the current repository if it has the given fingerprint. Compare it with
     /// the output of `init`, not with the error message.
     #[command(after_help = examples! {
         "lifeboat key trust 5d02a9f1c0ffee5d02a9f1c0ffee5d02":
@@ -103,7 +103,7 @@ pub enum KeyCommand {
 #[command(group = clap::ArgGroup::new("whom").required(true).multiple(true)
     .args(["recipient", "new_passphrase", "new_passphrase_file", "new_passphrase_command"]))]
 pub struct KeyAddArgs {
-    /// The rights of the new key
+    /// The role of the new key
     #[arg(long, value_name = "ROLE", value_parser = one_of(ROLES))]
     pub role: Role,
 
@@ -111,12 +111,12 @@ pub struct KeyAddArgs {
     #[arg(long, value_name = "NAME", value_parser = parse_host, required_if_eq("role", "writer"))]
     pub host: Option<String>,
 
-    /// A remark, shown by `key list`
+    /// A comment, shown by `key list`
     #[arg(long, value_name = "TEXT")]
     pub label: Option<String>,
 
-    /// Reuse data stored by other keys of this group; keys outside it store the data again until it was
-    /// verified
+    /// Reuse data stored by other keys in this group; keys outside the group store that data again until it has
+    /// been verified
     ///
     /// A stolen key can damage the later backups of its whole group until it is removed.
     #[arg(long, value_name = "NAME")]
@@ -151,7 +151,7 @@ pub struct PasswdArgs {
 pub struct ExportArgs {
     /// The file to write, readable by its owner only; it must not exist. `-` is standard output
     ///
-    /// On a terminal, `-` asks first.
+    /// On a terminal, `-` asks for confirmation first.
     #[arg(long, short, value_name = "FILE")]
     pub output: PathBuf,
 }
@@ -165,7 +165,7 @@ pub struct KeyTrustArgs {
 
 pub(crate) const ROLES: &Choices<Role> = &[
     ("writer", Role::Writer, "Adds snapshots; cannot read old data, forget or prune"),
-    ("maintainer", Role::Maintainer, "Sees names and structure, collects garbage; cannot read contents"),
+    ("maintainer", Role::Maintainer, "Sees names and structure, forgets and prunes; cannot read contents"),
     ("restorer", Role::Restorer, "Reads everything, manages keys"),
 ];
 

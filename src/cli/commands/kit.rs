@@ -20,24 +20,24 @@ use crate::cli::commands::recover;
 /// Commands for recovery kits.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KitCommand {
-    /// Make a kit: this program, the repository's address, the configuration, and a key
+    /// Create a kit: this program, the repository's address, the configuration, and a key
     ///
-    /// Writes an archive with which an empty Linux machine can restore its data; only a passphrase or shares
-    /// of it are needed in addition. The configuration, contacts, runbooks and plans are also published, so
-    /// that the address and the key alone are enough.
+    /// Writes an archive that lets an empty Linux machine restore the data; the only other thing needed is a
+    /// passphrase, or shares of it. The configuration, contacts, runbooks and plans are also published to the
+    /// repository, so that the address and the key alone are enough.
     ///
-    /// Run it again when `lifeboat status` says that they have changed: an existing archive is updated, and
-    /// keeps its key. Otherwise the key is the passphrase that opens the repository, or a new one that is
-    /// asked for.
+    /// Run it again when `lifeboat status` reports that these have changed. An existing archive is updated, and
+    /// keeps its key. For a new archive, the key is the passphrase that opens the repository, or a new passphrase
+    /// that you are prompted for.
     #[command(after_help = examples! {
         "lifeboat kit create --print":
-            "Ask for a passphrase, and make the archive and a page to print.",
+            "Ask for a passphrase, and create the archive and a page to print.",
         "lifeboat kit create --bootable":
-            "Also make an image for a rescue stick, with this machine's kernel and tools.",
+            "Also create a boot image for a USB drive, with this machine's kernel and tools.",
         "lifeboat kit create --shares 2/3":
-            "Print three shares for three people, any two of whom open the repository.",
+            "Print three shares for three people, any two of whom can open the repository.",
         "lifeboat kit create --output /media/usb/kit.tar":
-            "Renew the kit there, with the key that it has.",
+            "Renew an existing kit, keeping its key.",
     })]
     Create(KitCreateArgs),
 
@@ -55,39 +55,39 @@ pub enum KitCommand {
 
     /// Prove that a kit is sufficient: open it in an empty environment, and read a file of each job
     ///
-    /// Unpacks the archive into a temporary directory, and lets the program in it open the repository, with
-    /// an empty home directory and no variables. Exit status 0 only if a file of every job could be read.
-    /// A kit opens one repository: if there are several, `--repo NAME` asks only for the jobs in that one.
+    /// Unpacks the archive into a temporary directory, and opens the repository with the kit's own program, using
+    /// an empty home directory and no environment variables. Exits with status 0 only if a file of every job could
+    /// be read. A kit opens one repository: if there are several, `--repo NAME` tests only the jobs in that one.
     ///
-    /// It also names what a new machine cannot do with the kit alone, such as notify people through a channel
-    /// whose secret is not in it. `lifeboat status` shows the result.
+    /// It also lists what a new machine cannot do with the kit alone, such as notify people through a channel
+    /// whose secret is not in the kit. `lifeboat status` shows the result.
     #[command(after_help = examples! {
         "lifeboat kit test":
-            "Ask for the passphrase or the shares, and try the last kit of this machine.",
+            "Ask for the passphrase or the shares, and test this machine's latest kit.",
         "lifeboat kit test /media/usb/kit.tar --passphrase-file kit.pass":
-            "Try the one on the stick.",
+            "Test the kit on a USB drive.",
     })]
     Test(KitTestArgs),
 
-    /// Ask a DHCP server for an address, as a kit that boots does
+    /// Request an address from a DHCP server, as a bootable kit does
     #[command(hide = true)]
     Lease {
-        /// The card's hardware address
+        /// The network interface's MAC address
         mac: String,
     },
 }
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct KitCreateArgs {
-    /// The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)
+    /// The archive (default: lifeboat-kit-HOST.tar, in the current directory; with -NAME for a non-default repository)
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
 
-    /// Write a page beside it, for printing and keeping where a disaster cannot reach it
+    /// Also write a page to print and keep somewhere safe from a disaster
     #[arg(long)]
     pub print: bool,
 
-    /// Write an image beside it that starts a new machine, and rebuilds this one there; see lifeboat-rebuild(7)
+    /// Also write a boot image that rebuilds this machine on new hardware; see lifeboat-rebuild(7)
     #[arg(long)]
     pub bootable: bool,
 
@@ -95,7 +95,7 @@ pub struct KitCreateArgs {
     #[arg(long)]
     pub test: bool,
 
-    /// Add Lifeboat's program for another processor; later renewals keep it
+    /// Include a Lifeboat binary for another CPU architecture; later renewals keep it
     #[arg(long, value_name = "FILE")]
     pub program: Vec<PathBuf>,
 
@@ -127,7 +127,7 @@ pub struct KitOpenArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct KitTestArgs {
-    /// The archive (default: the last that this machine made)
+    /// The archive (default: the latest kit created on this machine)
     #[arg(value_name = "FILE")]
     pub archive: Option<PathBuf>,
 
@@ -154,9 +154,9 @@ pub(crate) fn run(command: &KitCommand, context: &Context) -> CommandResult {
         KitCommand::Test(args) => run_test(args, context),
         KitCommand::Lease { mac } => {
             let bytes = Vec::from_iter(mac.split(':').map_while(|pair| u8::from_str_radix(pair, 16).ok()));
-            let mac = bytes.try_into().map_err(|_| Failure::usage("that is no hardware address"))?;
+            let mac = bytes.try_into().map_err(|_| Failure::usage("invalid MAC address"))?;
             let lease = dhcp::lease(mac)
-                .map_err(|error| Failure::new(ErrorKind::Failed, format!("no lease: {error}")))?;
+                .map_err(|error| Failure::new(ErrorKind::Failed, format!("no DHCP lease: {error}")))?;
             context.output.text(&format!("{lease}\n"))
         }
     }
@@ -174,7 +174,7 @@ fn run_create(args: &KitCreateArgs, context: &Context) -> CommandResult {
     } else {
         if let Some(image) = &image {
             context.output.text(&format!(
-                "wrote {}: copy it to a whole stick, or give it to a virtual drive\n",
+                "wrote {}: write it to a USB drive (the whole device), or attach it as a virtual drive\n",
                 escape::path(image)
             ))?;
         }
@@ -198,7 +198,7 @@ fn print_result(
     text.push_str(&format!("{risk}\n"));
     left_out.iter().for_each(|why| context.output.warning(&format!("not in the kit: {why}")));
     if !context.output.quiet {
-        text.push_str("Keep them where the disaster cannot take them. Next: lifeboat kit test\n");
+        text.push_str("Keep the kit somewhere safe from a disaster. Next: lifeboat kit test\n");
     }
     context.output.text(&text)
 }

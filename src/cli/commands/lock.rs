@@ -30,14 +30,17 @@ pub enum LockCommand {
 
     /// Renew the locks of everything that must be kept
     ///
-    /// That is the snapshots younger than the window. However old they are, it is also those kept with
-    /// `lifeboat protect`, the newest and the newest complete one of each job, the last before a mass change,
-    /// and the base backups and WAL that `point_in_time` needs. Keys, runbooks, the records of `forget`, `prune`
-    /// and `host`, and evidence younger than `lock_evidence` stay locked too. Locks with more than half of `lock_for` left
-    /// are skipped, so a run needs few requests. Backups also renew locks; this command is for times when
-    /// they do not run, and for a separate machine. If one of those snapshots is lost or unreadable,
-    /// everything in the index is renewed, and the exit status is 5. It is also 5 if an object could not be
-    /// locked or was overwritten, if evidence, a runbook or a protection was deleted, or if all snapshots have vanished.
+    /// Renews the locks of all snapshots younger than the window. Regardless of age, it also covers snapshots kept
+    /// with `lifeboat protect`, the newest and the newest complete snapshot of each job, the last snapshot before a
+    /// mass change, and the base backups and WAL that `point_in_time` needs. Keys, runbooks, the records of
+    /// `forget`, `prune` and `host`, and evidence younger than `lock_evidence` stay locked too.
+    ///
+    /// Locks with more than half of `lock_for` left are skipped, so a run needs few requests. Backups also renew
+    /// locks; use this command when no backups run, or from a separate machine.
+    ///
+    /// If one of these snapshots is lost or unreadable, everything in the index is renewed, and the exit status is 5.
+    /// It is also 5 if an object could not be locked or was overwritten, if evidence, a runbook or a protection was
+    /// deleted, or if all snapshots are missing.
     #[command(after_help = examples! {
         "lifeboat lock extend":
             "Renew the locks of what must be kept; from cron, on a machine that is not backed \
@@ -47,13 +50,13 @@ pub enum LockCommand {
     })]
     Extend(ExtendArgs),
 
-    /// Report snapshots and objects that lose their lock soon, or have none
+    /// Report snapshots and objects whose locks expire soon or are missing
     ///
-    /// Asks the store about every object that `lock extend` renews, and uses no remembered results. Each
-    /// store is reported separately. The exit status is 5 if a store that should lock its objects does not
-    /// cover all of them for the given time, or has no snapshot, or if no store locks anything.
-    /// Overwritten objects count as not covered. Evidence of drills and runs counts for as long as
-    /// `lock_evidence` says, and runbooks always, even if somebody has deleted them.
+    /// Queries the store for every object that `lock extend` renews, without using cached results. Each store is
+    /// reported separately. The exit status is 5 if a store that should lock its objects does not cover all of
+    /// them for the specified time or has no snapshot, or if no store locks anything. Overwritten objects count
+    /// as not covered. Evidence of drills and runs must be covered for the `lock_evidence` period, and runbooks
+    /// always, even if they have been deleted.
     #[command(after_help = examples! {
         "lifeboat lock audit --within 7d":
             "Which snapshots lose their lock within a week, or have none? Exit status 5 if any.",
@@ -64,17 +67,17 @@ pub enum LockCommand {
 
     /// Permanently delete old hidden versions that are no longer locked
     ///
-    /// In a bucket that keeps versions, deleting only hides an object. This command removes versions that
-    /// were hidden long ago, and the markers that hide them. If packs and other objects that are written
-    /// only once were overwritten, all their versions are kept, and they are listed; so are deleted
-    /// runbooks, and deleted evidence younger than `lock_evidence`. It needs the right to delete versions,
-    /// which no backup host should have, and a maintainer's key. `recover` cannot bring back deleted versions,
-    /// so nothing is deleted while hidden data may still be needed; the exit status is then 4.
+    /// In a versioned bucket, deleting an object only hides it. This command removes versions that were hidden
+    /// long ago, and their delete markers. If a pack or another write-once object was overwritten, it is listed
+    /// and all its versions are kept. The same applies to deleted runbooks, and to deleted evidence younger than
+    /// `lock_evidence`. Requires a maintainer's key, and permission to delete versions, which no backup host should
+    /// have. `recover` cannot restore deleted versions, so nothing is deleted while hidden data may still be
+    /// needed; the exit status is then 4.
     #[command(after_help = examples! {
         "lifeboat lock sweep --dry-run":
             "How much was deleted more than 30 days ago and is still stored as hidden versions?",
         "lifeboat lock sweep --older-than 90d":
-            "Delete for good what was deleted more than 90 days ago and is no longer locked.",
+            "Permanently remove data that was deleted more than 90 days ago and is no longer locked.",
     })]
     Sweep(SweepArgs),
 }
@@ -103,10 +106,10 @@ pub struct ExtendArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct AuditArgs {
-    /// Report locks that end within this time (default: a week, but no more than a quarter of `lock_for`)
+    /// Report locks that expire within this time (default: a week, but no more than a quarter of `lock_for`)
     ///
-    /// A regularly renewed lock has between half and all of `lock_for` left, so a longer time is always
-    /// missed, however often locks are renewed.
+    /// A regularly renewed lock has between half and all of `lock_for` left, so the audit always fails for a
+    /// longer time, however often locks are renewed.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub within: Option<Duration>,
 
@@ -120,7 +123,7 @@ pub struct SweepArgs {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "30d")]
     pub older_than: Duration,
 
-    /// Also destroy what is left of repositories that were in this place before
+    /// Also permanently delete the remains of earlier repositories at this location
     #[arg(long)]
     pub earlier_repositories: bool,
 

@@ -37,7 +37,7 @@ pub struct Args {
     #[arg(long, short)]
     pub long: bool,
 
-    /// Show everything below
+    /// List subdirectories recursively
     #[arg(long, short = 'R')]
     pub recursive: bool,
 

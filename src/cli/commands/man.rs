@@ -60,7 +60,7 @@ fn print(words: &[String], wants_roff: bool, pages: &[ManPage], context: &Contex
     let wanted = wanted.strip_prefix("lifeboat-").unwrap_or(&wanted);
     if wanted.trim_end_matches(".md").eq_ignore_ascii_case("format") {
         return if wants_roff {
-            Err(Failure::usage("the specification of the format is Markdown").hint("leave out --roff"))
+            Err(Failure::usage("the specification of the format is Markdown").hint("omit --roff"))
         } else {
             context.output.text(FORMAT)
         };

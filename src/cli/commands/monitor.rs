@@ -25,37 +25,37 @@ use crate::cli::commands::status;
 /// Commands for monitoring systems.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum MonitorCommand {
-    /// Metrics for Prometheus: printed, or written, served or pushed; and its alert rules
+    /// Print, write, serve or push Prometheus metrics, or print alert rules
     ///
     /// The metrics come from this machine's own records, like `lifeboat status`, not from the repository.
     #[command(after_help = examples! {
         "lifeboat monitor prometheus --textfile /var/lib/prometheus/node-exporter":
-            "From cron, every few minutes: node_exporter passes the metrics on.",
+            "From cron, every few minutes: node_exporter exports the metrics.",
         "lifeboat monitor prometheus --listen 127.0.0.1:9739":
-            "As a service, which Prometheus reads at /metrics.",
+            "As a service, which Prometheus scrapes at /metrics.",
         "lifeboat monitor prometheus --push http://pushgateway:9091":
-            "Where Prometheus cannot reach this machine.",
+            "Push the metrics if Prometheus cannot reach this machine.",
         "lifeboat monitor prometheus --rules > /etc/prometheus/lifeboat.yml":
             "An alert for each kind of problem.",
     })]
     Prometheus(PrometheusArgs),
-    /// One line for Nagios, Icinga, Naemon or Checkmk
+    /// Print a status line for Nagios, Icinga, Naemon or Checkmk
     ///
     /// Exit status 0 is OK, 1 WARNING, 2 CRITICAL and 3 UNKNOWN. A missed objective is critical, a failed or
     /// incomplete run a warning. The line comes from this machine's own records, so the monitor must run the
     /// command here, as the user that runs the backups: through NRPE, ssh or an agent.
     #[command(after_help = examples! {
         "lifeboat monitor nagios": "All jobs, compared with the objectives.",
-        "lifeboat monitor nagios home -w 24h -c 48h": "One job, with separate limits.",
-        "lifeboat monitor nagios web1": "On the machine that watches the others: one of them.",
+        "lifeboat monitor nagios home -w 24h -c 48h": "One job, with its own thresholds.",
+        "lifeboat monitor nagios web1": "Check one host from the machine that monitors the fleet.",
     })]
     Nagios(NagiosArgs),
     /// Send the status to a Zabbix server or proxy, which discovers the hosts and jobs in it
     #[command(after_help = examples! {
-        "lifeboat monitor zabbix --template > lifeboat.yaml": "Import it, and give it to the host.",
+        "lifeboat monitor zabbix --template > lifeboat.yaml": "Write the template to import and link to the host.",
         "lifeboat monitor zabbix --server zabbix.example.com": "From cron, every few minutes.",
         "lifeboat monitor zabbix --user-parameter > /etc/zabbix/zabbix_agentd.d/lifeboat.conf":
-            "Have the agent ask instead.",
+            "Let the Zabbix agent poll the status instead.",
     })]
     Zabbix(ZabbixArgs),
 }
@@ -71,7 +71,7 @@ pub struct PrometheusArgs {
     #[arg(long, value_name = "URL", group = "way")]
     pub push: Option<String>,
 
-    /// Serve them at http://ADDRESS:PORT/metrics until stopped
+    /// Serve the metrics at http://ADDRESS:PORT/metrics until stopped
     #[arg(long, value_name = "ADDRESS:PORT", group = "way")]
     pub listen: Option<SocketAddr>,
 
@@ -94,7 +94,7 @@ pub struct NagiosArgs {
     #[arg(long, short, value_name = "TIME", value_parser = parse_duration)]
     pub warning: Option<Duration>,
 
-    /// The state is critical if the newest backup is older than this; the objectives count as well
+    /// The state is critical if the newest backup is older than this; the objectives also apply
     #[arg(long, short, value_name = "TIME", value_parser = parse_duration)]
     pub critical: Option<Duration>,
 }
@@ -102,7 +102,7 @@ pub struct NagiosArgs {
 #[derive(Clone, Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("way").required(true))]
 pub struct ZabbixArgs {
-    /// The server or proxy to send to; the port is 10051 unless one is named
+    /// The server or proxy to send to; the default port is 10051
     #[arg(long, value_name = "HOST[:PORT]", group = "way")]
     pub server: Option<String>,
 
@@ -138,7 +138,7 @@ fn prometheus(args: &PrometheusArgs, context: &Context) -> CommandResult {
         let ready = |address| context.output.note(&format!("metrics are served at http://{address}/metrics"));
         let make = || make().map_err(|failure| failure.message().to_owned());
         serve::serve(address, prometheus::CONTENT_TYPE, context.interrupt()?, ready, make).map_err(
-            |error| Failure::new(ErrorKind::Failed, format!("cannot listen at {address}: {error}")),
+            |error| Failure::new(ErrorKind::Failed, format!("cannot listen on {address}: {error}")),
         )?;
     } else if let Some(directory) = &args.textfile {
         let text = make()?;
@@ -163,7 +163,7 @@ fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
     if answer.is_success() {
         return Ok(());
     }
-    let message = format!("the Pushgateway answered {}: {}", answer.status, answer.text().trim());
+    let message = format!("the Pushgateway responded with {}: {}", answer.status, answer.text().trim());
     Err(Failure::new(ErrorKind::Failed, message))
 }
 

@@ -29,14 +29,13 @@ use crate::cli::values::parse_snapshot_path;
 /// Show snapshots as a read-only file system
 ///
 /// Shows the repository's snapshots below DIR, as HOST/JOB/DATE_ID with a link `latest` on each level; new
-/// snapshots appear by themselves. With SNAP, DIR shows that snapshot alone, or one path in it.
+/// snapshots appear automatically. With SNAP, DIR shows that snapshot alone, or one path in it.
 ///
-/// The command runs until Ctrl-C, SIGTERM or `umount DIR`. Only what is read is fetched, and every byte is
-/// verified: what is damaged gives an input/output error, is named on standard error, and makes the exit
-/// status 4. Backups and `prune` may run meanwhile.
+/// The command runs until Ctrl-C, SIGTERM or `umount DIR`. Data is fetched on demand, and every byte is
+/// verified. Reading damaged data returns an I/O error, is reported on standard error, and causes exit
+/// status 4. Backups and `prune` can run at the same time.
 ///
-/// It needs FUSE: /dev/fuse, and for users other than root the program fusermount3. `lifeboat man mounting`
-/// is the guide.
+/// Requires FUSE: /dev/fuse and, for users other than root, fusermount3. See `lifeboat man mounting`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat mount /mnt/backups": "Browse all snapshots.",
@@ -52,9 +51,9 @@ pub struct Args {
     #[arg(value_name = "SNAP[:PATH]", value_parser = OsStringValueParser::new().try_map(parse_snapshot_path))]
     pub snapshot: Option<SnapshotPath>,
 
-    /// Let other users in, as far as the owners, modes and ACLs in the snapshots allow
+    /// Allow access by other users, subject to the owners, modes and ACLs in the snapshots
     ///
-    /// Owners go by number, and the same number may be somebody else on another host. Users other than root
+    /// Owners are matched by numeric id, which may belong to a different user on another host. Users other than root
     /// need `user_allow_other` in /etc/fuse.conf.
     #[arg(long)]
     pub allow_other: bool,
@@ -85,7 +84,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let ended = mounted.serve(interrupt).map_err(failure)?;
     if ended.worst_problem == Some(ErrorKind::Damage) {
         save_new_damage(context, &ended.repository);
-        return Err(Failure::new(ErrorKind::Damage, "some of what was read is damaged").hint(DAMAGE_HINT));
+        return Err(Failure::new(ErrorKind::Damage, "some of the data that was read is damaged").hint(DAMAGE_HINT));
     }
     Ok(ended.worst_problem.map_or(CommandOutcome::Done, CommandOutcome::Reported))
 }
@@ -116,7 +115,7 @@ fn failure(error: MountError) -> Failure {
         MountError::Unreadable { kind, .. } => Failure::of(*kind, &error),
         MountError::System(_) => Failure::of(ErrorKind::Failed, &error).hint(
             "mounting needs /dev/fuse, and root or the program fusermount3 (package fuse3); `lifeboat ls`, \
-             `lifeboat cat` and `lifeboat restore` work without",
+             `lifeboat cat` and `lifeboat restore` work without FUSE",
         ),
     }
 }
@@ -130,7 +129,7 @@ struct MountPoint {
 impl MountPoint {
     fn prepare(path: &Path, context: &Context) -> Result<Self, Failure> {
         let protected = safeguards::protected(Some(&context.repository(None)?), context)?;
-        let elsewhere = "name an empty directory elsewhere";
+        let elsewhere = "specify another, empty directory";
         protected.check_path(path).map_err(|refusal| Failure::usage(refusal.to_string()).hint(elsewhere))?;
         let shown = escape::path(path);
         let was_created = match fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
@@ -145,7 +144,7 @@ impl MountPoint {
             Err(error) if error.kind() == io::ErrorKind::NotConnected => {
                 return Err(Failure::new(
                     ErrorKind::Failed,
-                    format!("a mount that was killed is still at {shown}"),
+                    format!("a killed process left a stale mount at {shown}"),
                 )
                 .hint(format!(
                     "remove it with `fusermount3 -u {0}` or `umount {0}`",

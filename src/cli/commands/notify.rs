@@ -27,8 +27,8 @@ use operations::notify::{self, Notifications};
 const OUTBOX_EXAMPLES: &str = examples! {
     "lifeboat notify outbox": "List messages that are waiting or did not arrive.",
     "lifeboat notify outbox show 3f2a": "Show one event with every recipient, channel and error.",
-    "lifeboat notify outbox retry 3f2a": "Send again what failed or may not have arrived.",
-    "lifeboat notify outbox drop 3f2a": "Cancel what has not been delivered yet.",
+    "lifeboat notify outbox retry 3f2a": "Resend messages that failed or may not have arrived.",
+    "lifeboat notify outbox drop 3f2a": "Cancel undelivered messages.",
 };
 
 /// Commands for notifications.
@@ -36,7 +36,7 @@ const OUTBOX_EXAMPLES: &str = examples! {
 pub enum NotifyCommand {
     /// Send a test message through a channel, or through every channel of a contact
     ///
-    /// Bypasses the outbox: each channel is tried once, and its answer is shown. A webhook that answers 410
+    /// Bypasses the outbox: each channel is tried once, and its response is shown. A webhook that returns 410
     /// (Gone) is disabled, and enabled again once a test succeeds. The exit status is 1 if a channel does not
     /// work.
     #[command(after_help = examples! {
@@ -49,7 +49,7 @@ pub enum NotifyCommand {
     Outbox(OutboxArgs),
     /// Deliver messages that are due
     ///
-    /// Every other command also does that before it ends. The exit status is 1 if a message could not be
+    /// Every other command also does this before it exits. The exit status is 1 if a message could not be
     /// delivered.
     #[command(after_help = examples! {
         "lifeboat notify flush": "Deliver due messages, and continue escalations.",
@@ -57,17 +57,17 @@ pub enum NotifyCommand {
     Flush(FlushArgs),
     /// Acknowledge a problem, which ends its escalation and its reminders
     ///
-    /// You hear of the problem again when it gets worse, and when it is over. One that only a person can judge,
-    /// such as a mass change or a failing disk, is closed by this; see lifeboat-alarms(7).
+    /// You are notified again if the problem gets worse, and when it is resolved. Acknowledging also closes a
+    /// problem that needs a human decision, such as a mass change or a failing disk; see lifeboat-alarms(7).
     #[command(after_help = examples! {
         "lifeboat notify ack 3f2a --by anna --note coming":
             "Acknowledge, so that nobody else is called.",
-        "lifeboat notify ack files": "Close the mass change of the job `files`: it was meant, or is dealt with.",
+        "lifeboat notify ack files": "Close the mass change of the job `files`: it was intended, or has been handled.",
     })]
     Ack(NotifyAckArgs),
     /// Send a message of your own
     ///
-    /// The exit status is 1 if every delivery has failed for good, and 3 if some have. A message that stays
+    /// The exit status is 1 if every delivery has failed permanently, and 3 if some have. A message that stays
     /// in the outbox for another attempt is not a failure.
     #[command(after_help = examples! {
         "lifeboat notify send --to oncall --outcome failed --title ups-on-battery":
@@ -78,7 +78,7 @@ pub enum NotifyCommand {
     Send(Box<SendArgs>),
     /// Show the daily digest: one message about all hosts
     ///
-    /// `lifeboat watch` sends it every day if [notify] has `digest_to`, also when all is well.
+    /// `lifeboat watch` sends it every day if [notify] has `digest_to`, even if there are no problems.
     #[command(after_help = examples! {
         "lifeboat notify digest": "Print what the digest would say now.",
         "lifeboat notify digest --to anna": "Send it to anna now.",
@@ -91,7 +91,7 @@ pub enum NotifyCommand {
     /// acknowledge in time.
     #[command(name = "call-tree", after_help = examples! {
         "lifeboat notify call-tree all --wait 30m":
-            "Ask everybody of a group to acknowledge, and report who did and how fast.",
+            "Ask everybody in a group to acknowledge, and report who did and how fast.",
     })]
     CallTree(CallTreeArgs),
 }
@@ -119,10 +119,10 @@ pub enum OutboxAction {
     /// Show everything about one event
     #[command(after_help = OUTBOX_EXAMPLES)]
     Show(EventArg),
-    /// Send again what failed or may not have arrived
+    /// Resend messages that failed or may not have arrived
     #[command(after_help = OUTBOX_EXAMPLES)]
     Retry(EventArg),
-    /// Cancel what has not been delivered yet
+    /// Cancel undelivered messages
     #[command(after_help = OUTBOX_EXAMPLES)]
     Drop(EventArg),
 }
@@ -130,7 +130,7 @@ pub enum OutboxAction {
 /// Names an event.
 #[derive(Clone, Debug, clap::Args)]
 pub struct EventArg {
-    /// Its id, or the beginning of it
+    /// The event's id, or an id prefix
     #[arg(value_name = "EVENT")]
     pub event: String,
 }
@@ -144,13 +144,13 @@ pub struct FlushArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct NotifyAckArgs {
-    /// The beginning of an event's id, or a problem's name in `status` (default: the only one that nobody has acknowledged)
+    /// An event id prefix, or a problem's name in `status` (default: the only unacknowledged one)
     #[arg(value_name = "EVENT")]
     pub event: Option<String>,
-    /// Your name, as the person who takes care of it (default: your user name)
+    /// Your name, as the person who handles the problem (default: your user name)
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
-    /// A note for the others
+    /// A note for the other recipients
     #[arg(long, value_name = "TEXT")]
     pub note: Option<String>,
 }
@@ -163,29 +163,29 @@ pub struct SendArgs {
     /// The title, one line
     #[arg(long, value_name = "TEXT")]
     pub title: String,
-    /// The text below it; `-` reads standard input
+    /// The message body; `-` reads standard input
     #[arg(long, value_name = "TEXT")]
     pub text: Option<String>,
-    /// The outcome; bad ones can be acknowledged and escalate
+    /// The outcome; bad outcomes can be acknowledged and escalated
     #[arg(long, value_name = "WORD", default_value = "notice", value_parser = words(EventOutcome::WORDS))]
     pub outcome: String,
-    /// The severity (default: that of the outcome)
+    /// The severity (default: depends on the outcome)
     #[arg(long, value_name = "WORD", value_parser = words(EventSeverity::WORDS))]
     pub severity: Option<String>,
-    /// A key for the problem: it is reported once, and its end is reported to the same people
+    /// A key that identifies the problem: it is reported once, and the same people are notified when it is resolved
     #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
     /// The escalation to follow if nobody acknowledges
     #[arg(long, value_name = "NAME")]
     pub escalation: Option<String>,
-    /// Mark it as a drill
+    /// Mark the message as a drill
     #[arg(long)]
     pub drill: bool,
 }
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct DigestArgs {
-    /// Send it to this contact, group or channel; may be given several times
+    /// Send the digest to this contact, group or channel; may be given several times
     #[arg(long, value_name = "NAME")]
     pub to: Vec<String>,
 }

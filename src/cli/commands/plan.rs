@@ -37,11 +37,11 @@ pub enum PlanSubcommand {
     /// Build a plan from a plan file
     ///
     /// Pins the snapshots, orders the steps, counts packs, requests and bytes, checks for free space, and
-    /// estimates the time. The plan is named by a hash over everything it will do; it is stored, and can be
+    /// estimates the time. The plan is identified by a hash of everything it will do; it is stored, and can be
     /// reviewed, compared and copied to another machine. Nothing is restored. Exit status 3 if something
     /// would not be restored exactly, 5 if an objective (RTO, RPO) would be missed.
     #[command(after_help = examples! {
-        "lifeboat plan build drill.toml": "Build the plan; it is kept, and named by its id.",
+        "lifeboat plan build drill.toml": "Build the plan; it is stored under its id.",
         "lifeboat plan build web1.toml --output web1.plan":
             "Write it to a file as well, for another machine.",
     })]
@@ -60,14 +60,14 @@ pub enum PlanSubcommand {
         "lifeboat plan diff 3f2a9c 81d0e4": "Show what differs between two plans.",
     })]
     Diff(PlanDiffArgs),
-    /// Check that a plan still fits, or that a run's record is the signed one
+    /// Check that a plan is still valid, or that a run's record matches its signed copy
     ///
     /// For a plan, checks that the snapshots exist and that the target and the programs have not changed;
     /// exit status 1 if they have. For a run, compares its record and journal on this machine with the
     /// signed copy in the repository, line by line; exit status 4 if they differ, or if nothing was signed.
     #[command(after_help = examples! {
         "lifeboat plan verify 3f2a9c":
-            "Check that it still fits the snapshot, the target and the installed programs.",
+            "Check that the plan still matches the snapshot, the target and the installed programs.",
         "lifeboat plan verify 20260412T031500Z-5be1c9d0":
             "Check the record of a run against its signed copy.",
     })]
@@ -82,8 +82,8 @@ pub enum PlanSubcommand {
     ///
     /// Independent steps run in parallel. Every step is recorded before it begins and after it is done, so an
     /// interrupted run continues when the command is repeated, and a step that may or may not be done is
-    /// checked before it runs again. A disk is overwritten only if it has the identity that the plan names,
-    /// is not protected, is not in use, and was confirmed.
+    /// checked before it runs again. A disk is overwritten only if it has the identity recorded in the plan,
+    /// is not protected, is not in use, and has been confirmed.
     #[command(after_help = examples! {
         "lifeboat plan apply drill.toml":
             "Build the plan and apply it; repeat the command to continue after an interruption.",
@@ -92,14 +92,14 @@ pub enum PlanSubcommand {
             "Confirm the disk to overwrite beforehand, for unattended runs.",
         "lifeboat plan apply 3f2a9c --until data": "Stop after the component `data`.",
         "lifeboat plan apply 3f2a9c --warm-up=bulk":
-            "Warm up packs in cold storage first, for which the store charges.",
+            "Warm up packs in cold storage first, which the store charges for.",
     })]
     Apply(Box<PlanApplyArgs>),
 }
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PlanInitArgs {
-    /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshot: SnapshotName,
 
@@ -114,7 +114,7 @@ pub struct PlanInitArgs {
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
 
-    /// Write it to this new file (default: standard output)
+    /// Write the plan file to this new file (default: standard output)
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
 }
@@ -123,7 +123,7 @@ const TARGET_KINDS: &Choices<TargetKind> = &[
     ("bare-metal", TargetKind::BareMetal, "Empty disks, from a rescue system"),
     ("running-system", TargetKind::RunningSystem, "The freshly installed system that is running"),
     ("converge", TargetKind::RunningSystem, ""),
-    ("sandbox", TargetKind::Sandbox, "A separate place that is removed at the end"),
+    ("sandbox", TargetKind::Sandbox, "An isolated location that is removed at the end"),
 ];
 
 #[derive(Clone, Debug, clap::Args)]
@@ -142,11 +142,11 @@ pub struct PlanBuildArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PlanShowArgs {
-    /// The plan: a file, or the beginning of its id; or the id of a run (default: the newest plan)
+    /// The plan: a file, or an id prefix; or the id of a run (default: the newest plan)
     #[arg(value_name = "PLAN")]
     pub plan: Option<PathBuf>,
 
-    /// Show long commands and scripts whole
+    /// Show long commands and scripts in full
     #[arg(long)]
     pub whole: bool,
 
@@ -168,7 +168,7 @@ pub enum PlanFormat {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PlanDiffArgs {
-    /// The first plan: a file, or the beginning of its id
+    /// The first plan: a file, or an id prefix
     #[arg(value_name = "PLAN")]
     pub old: PathBuf,
 
@@ -179,7 +179,7 @@ pub struct PlanDiffArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PlanVerifyArgs {
-    /// The plan: a file, or the beginning of its id; or the id of a run
+    /// The plan: a file, or an id prefix; or the id of a run
     #[arg(value_name = "PLAN")]
     pub plan: PathBuf,
 }
@@ -193,7 +193,7 @@ pub struct PlanRunsArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PlanApplyArgs {
-    /// The plan: its id, its file, or a plan file, which is built first (default: the newest plan)
+    /// The id or file of a built plan, or a plan file to build first (default: the newest plan)
     #[arg(value_name = "PLAN")]
     pub plan: Option<PathBuf>,
 
@@ -219,8 +219,7 @@ pub struct PlanApplyArgs {
 
     /// Confirm that this disk may be overwritten, or this machine changed
     ///
-    /// Name a disk by `serial:…`, `wwn:…`, /dev/… or the file of its image, and the running machine by its
-    /// host name.
+    /// Identify a disk by `serial:…`, `wwn:…`, /dev/… or its image file, and the running machine by its host name.
     #[arg(long, value_name = "NAME")]
     pub confirm: Vec<String>,
 
@@ -232,15 +231,15 @@ pub struct PlanApplyArgs {
     #[arg(long)]
     pub restart: bool,
 
-    /// Treat this step in doubt as done; repeatable
+    /// Treat this step, whose outcome is unknown, as done; repeatable
     #[arg(long, value_name = "STEP")]
     pub assume_done: Vec<String>,
 
-    /// Run this step in doubt again, or those of a component or group; repeatable
+    /// Rerun this step, whose outcome is unknown, or all such steps of a component or group; repeatable
     #[arg(long, value_name = "STEP")]
     pub repeat: Vec<String>,
 
-    /// Apply it once for this name: if such a run has succeeded before, show its result instead
+    /// Apply the plan only once per KEY: if a run with this key has succeeded before, show its result instead
     #[arg(long, value_name = "KEY")]
     pub once: Option<String>,
 

@@ -23,10 +23,10 @@ use engine::text::format;
 #[command(after_help = examples! {
     "lifeboat protect latest": "Keep the newest snapshot, regardless of policies.",
     "lifeboat protect 4f1c2a77 --until 2027-12-31": "Keep one until the end of next year.",
-    "lifeboat protect 4f1c2a77 --release": "Let policies decide about it again.",
+    "lifeboat protect 4f1c2a77 --release": "End the protection, so that policies apply again.",
 })]
 pub struct Args {
-    /// The snapshots: `latest`, `latest@HOST`, or the beginning of an id
+    /// The snapshots: `latest`, `latest@HOST`, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot, required = true)]
     pub snapshots: Vec<SnapshotName>,
 

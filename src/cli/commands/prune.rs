@@ -35,15 +35,15 @@ const BACKUP_GRACE_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 /// Deletes forgotten snapshots and all data that only they, or interrupted backups, needed. Backups, restores
 /// and checks can run at the same time. After an interruption, the next run continues, on any machine.
 ///
-/// If a backup that began earlier is still running, this command ends early, and the next run continues.
-/// Nothing is deleted while a snapshot, or data that one needs, is missing or unreadable, or while a
-/// required replica is away.
+/// If a backup that began earlier is still running, this command exits early, and the next run continues.
+/// Nothing is deleted while a snapshot or any data it needs is missing or unreadable, or while a required
+/// replica is unreachable.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat prune --dry-run": "How much would be freed?",
     "lifeboat prune": "Free the space of forgotten snapshots and interrupted backups.",
     "lifeboat prune --max-unused 5% --max-repack 50G":
-        "Also free unneeded data between needed data, reading at most 50 GiB for that.",
+        "Also repack partly used packs, reading at most 50 GiB.",
     "lifeboat prune --max-unused 0%": "After `lifeboat rewrite`: delete everything that was removed.",
     "lifeboat prune --max-time 2h": "The same, but stop after two hours; the next run continues.",
 })]
@@ -52,7 +52,7 @@ pub struct Args {
     #[arg(long, short = 'n')]
     pub dry_run: bool,
 
-    /// Only delete, and leave the index to the next run: for a full store
+    /// Only delete, and leave index updates to the next run; use this when the store is full
     #[arg(long, conflicts_with_all = ["max_unused", "max_repack"])]
     pub delete_only: bool,
 
@@ -60,10 +60,10 @@ pub struct Args {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub max_time: Option<Duration>,
 
-    /// Rewrite wasteful packs until at most this share of the repository is unneeded data
+    /// Repack partly used packs until at most this percentage of the repository is unneeded data
     ///
-    /// Needs a restorer's key, because it reads contents. Without this option, unneeded data stays
-    /// while its pack has needed data. With 0%, all unneeded data is deleted.
+    /// Requires a restorer's key, because it reads contents. Without this option, unneeded data stays
+    /// as long as its pack also contains needed data. With 0%, all unneeded data is deleted.
     #[arg(long, value_name = "P%", value_parser = parse_share)]
     pub max_unused: Option<f64>,
 
@@ -74,7 +74,7 @@ pub struct Args {
     /// Do not regroup old versions
     ///
     /// With a restorer's key, data that only older snapshots need is sampled, and rewritten if its versions
-    /// take less space side by side. Use this option where reading from the store costs more than space.
+    /// take less space when stored together. Use this option where reading from the store costs more than space.
     #[arg(long)]
     pub no_regroup: bool,
     /// Take over from the machine that has pruned so far
@@ -86,7 +86,7 @@ pub struct Args {
 
     /// Also delete snapshots that appeared after their key was removed
     ///
-    /// Without it, nothing is deleted while there are any: they may be genuine ones that were put back.
+    /// Without this option, nothing is deleted while such snapshots exist: they may be genuine ones that were restored.
     #[arg(long)]
     pub delete_revoked: bool,
 
@@ -96,7 +96,7 @@ pub struct Args {
     #[arg(long, alias = "patience", value_name = "DURATION", value_parser = parse_duration, default_value = "7d")]
     pub grace_period: Duration,
 
-    /// Snapshots that a dry run takes for forgotten.
+    /// Snapshots that a dry run treats as forgotten.
     #[arg(skip)]
     pub assumed: Vec<SnapshotId>,
 }
@@ -155,7 +155,7 @@ fn prune_and_notify(
         let outcome = prune_repository(context, &open()?.with_cache(), args, &mut activity.metrics)?;
         if outcome == CommandOutcome::Reported(ErrorKind::Partial) {
             activity.findings =
-                "some packs were not repacked: the store is too full, or still bills them".into();
+                "some packs were not repacked: the store is too full, or still bills for them".into();
         }
         Ok(outcome)
     };
@@ -269,7 +269,8 @@ fn summary(report: &CollectReport, args: &Args) -> String {
     }
     if report.packs_prepaid > 0 {
         let packs = format::counted(report.packs_prepaid, "pack", "packs");
-        text.push_str(&format!("unneeded data stays in {packs} that would still be billed; `billed-for=0s` in the address rewrites them\n"));
+        text.push_str(&format!("unneeded data stays in {packs} that would still be billed; \
+        add `billed-for=0s` to the address to repack them\n"));
     }
     if report.keeps_versions {
         text.push_str("the bucket keeps this data as old versions: see `lifeboat lock sweep`\n");
@@ -296,10 +297,10 @@ fn summary(report: &CollectReport, args: &Args) -> String {
     text.push_str(&match report.ending {
         CollectOutcome::Done | CollectOutcome::Foreseen => String::new(),
         CollectOutcome::ForeseenUnderWay => {
-            "an earlier run has not ended; the next one continues it\n".into()
+            "an earlier run has not finished; the next run resumes it\n".into()
         }
         CollectOutcome::Waits => format!(
-            "an earlier backup of {} is still running; run `lifeboat prune` again when it has ended\n",
+            "an earlier backup of {} is still running; run `lifeboat prune` again when it has finished\n",
             escape::text(&report.waits_for.join(", "))
         ),
         CollectOutcome::OutOfTime => "the time limit was reached; the next run continues\n".into(),

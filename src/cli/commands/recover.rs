@@ -29,31 +29,31 @@ use crate::cli::commands::recover::show::{RecoverOutcome, RecoverReport};
 
 /// A hint for users who mistake this command for a restore.
 const RESTORE_HINT: &str = "\
-to get your data back, use `lifeboat rescue` for whole machines, or `lifeboat restore` for files; `recover` \
+to restore your data, use `lifeboat rescue` for whole machines, or `lifeboat restore` for files; `recover` \
 only undoes damage to the repository itself, in an S3 bucket with versioning";
 
 /// Undo an attack on a repository whose bucket keeps versions
 ///
-/// This mends the repository. To get your data out of it, use `lifeboat rescue` or `lifeboat restore`.
+/// This command repairs the repository itself. To restore your data, use `lifeboat rescue` or `lifeboat restore`.
 ///
-/// In a bucket that keeps versions, stolen credentials can hide objects, but not destroy locked ones. This
-/// command finds the sound version of every object by its signature, and shows what differs. With --apply it
-/// brings back what was deleted or overwritten, hides what was planted, and lets forgotten and pruned snapshots
-/// count again. Then it opens and checks the result as a new machine would. Backups made since then stay.
+/// In a versioned bucket, stolen credentials can hide objects, but cannot destroy locked ones. This command
+/// finds the valid version of every object by its signature, and shows what differs. With --apply, it restores
+/// deleted and overwritten objects, hides objects that the attacker planted, and reinstates forgotten and pruned
+/// snapshots. Then it opens and checks the result as a new machine would. Backups made since the attack are kept.
 ///
-/// A thief's `forget` looks like your own, so every snapshot comes back whose data is still in the bucket. With
-/// --as-of, those stay forgotten that were forgotten until then.
+/// An attacker's `forget` looks like your own, so every snapshot whose data is still in the bucket is reinstated.
+/// With --as-of, snapshots that were forgotten before that time stay forgotten.
 ///
-/// It needs a maintainer's or restorer's key, and works best with the credentials of the bucket's owner. The exit status is 0
-/// if the result is whole, 1 if an object could not be written, 4 if something is lost for good, 6 if a replica
-/// is still behind, and 12 if the rest needs a key.
+/// Requires a maintainer's or restorer's key, and works best with the bucket owner's credentials. The exit status
+/// is 0 if the result is complete, 1 if an object could not be written, 4 if something is permanently lost, 6 if a
+/// replica is still behind, and 12 if the remaining steps require a key.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat recover": "What was deleted, overwritten, planted or forgotten? Changes nothing.",
-    "lifeboat recover --apply": "Bring it all back in place. Nothing else may write to the repository meanwhile.",
+    "lifeboat recover --apply": "Recover everything in place. Nothing else may write to the repository meanwhile.",
     "lifeboat recover --as-of 2026-11-24T06:00 --apply":
-        "The same, but what was forgotten before six o'clock stays so.",
-    "lifeboat recover --to /mnt/rescue/repo": "Put the result in another place; the bucket does not change.",
+        "The same, but snapshots forgotten before 06:00 stay forgotten.",
+    "lifeboat recover --to /mnt/rescue/repo": "Write the result to another location; the bucket does not change.",
     "lifeboat restore latest --target / --as-of 2026-11-24T06:00":
         "Restore from the old state right away, without changing the repository.",
 })]
@@ -62,7 +62,7 @@ pub struct Args {
     #[arg(long, conflicts_with = "to")]
     pub apply: bool,
 
-    /// With --as-of, also bring back the key slots that were removed since
+    /// With --as-of, also restore the key slots that were removed since
     #[arg(long)]
     pub keys: bool,
 
@@ -70,7 +70,7 @@ pub struct Args {
     #[arg(long, value_name = "URL")]
     pub to: Option<String>,
 
-    /// Do nothing, and end with 0, if no store keeps versions
+    /// Do nothing, and exit with status 0, if no store keeps versions
     #[arg(long)]
     pub if_versioned: bool,
 
@@ -88,11 +88,11 @@ pub(crate) fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -
     let (choice, as_of) = (RepositoryChoice { as_of: None, ..choice }, context.global.as_of);
     if args.keys && as_of.is_none() {
         return Err(Failure::usage(
-            "--keys needs --as-of TIME, or every key that was ever removed would be back",
+            "--keys requires --as-of TIME; otherwise every key that was ever removed would be restored",
         ));
     }
     let Some((history, chosen)) = read_history(args, context, &choice)? else {
-        const TEXT: &str = "no store of this repository keeps versions, so nothing can be brought back";
+        const TEXT: &str = "no store of this repository keeps versions, so nothing can be recovered";
         let document = object! { schema: "lifeboat.recover/1", stores: [(); 0] };
         if args.if_versioned {
             return context.output.report(&document, || format!("{TEXT}\n"));
@@ -118,7 +118,7 @@ pub(crate) fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -
     if let Some(UnopenedReason::Removed { slot, before }) = &unopened {
         let time = format::rfc3339(*before);
         let command = show::command(&["--as-of", &time, "--keys", "--apply"]);
-        let hint = format!("if a thief did that: {command}");
+        let hint = format!("if an attacker did that: {command}");
         return Err(Failure::new(ErrorKind::Key, format!("this key's slot {slot} was removed after {time}"))
             .hint(hint));
     }
@@ -142,7 +142,7 @@ pub(crate) fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -
         (Some(_), _) if report.has_failures() => RecoverOutcome::Failed,
         (Some(client), None) => {
             if args.to.is_none() && !plan.revival.is_empty() {
-                opening::refuse_single_replica(context, None, "bringing snapshots back")?;
+                opening::refuse_single_replica(context, None, "recovering snapshots")?;
             }
             finish(context, (&plan, report.time()), &opener, client, &working)
                 .unwrap_or_else(RecoverOutcome::Stopped)
@@ -175,7 +175,7 @@ fn read_history(
     let is_named = |place: &LockStore| args.replica.is_none() || place.name == args.replica;
     if let Some(name) = args.replica.as_ref().filter(|_| !places.iter().any(is_named)) {
         return Err(Failure::usage(format!("there is no replica `{name}` that can be opened"))
-            .hint("`lifeboat replica list` names them"));
+            .hint("`lifeboat replica list` lists the replicas"));
     }
     // With `--to`, read only the named replica. A recovery in place considers all replicas.
     places.retain(|place| args.to.is_none() || is_named(place));
@@ -191,7 +191,7 @@ fn read_history(
             let location = place.client.location();
             context
                 .output
-                .warning(&format!("{location} keeps no versions now: what was deleted since is lost"));
+                .warning(&format!("{location} no longer keeps versions: anything deleted since versioning stopped is lost"));
         } else {
             has_versions = true;
         }
@@ -213,12 +213,12 @@ fn ensure_repository_existed(history: &VersionHistory, as_of: Option<Timestamp>)
                 .any(|stack| stack.created() <= time || version_at(&stack.versions, time).is_some()) =>
         {
             (
-                format!("{location} held nothing at {}", format::rfc3339(time)),
-                "name a later time, or leave out --as-of; times without a zone are those of this machine",
+                format!("{location} was empty at {}", format::rfc3339(time)),
+                "specify a later time, or omit --as-of; times without a zone use this machine's time zone",
             )
         }
         _ if history.stacks().all(|stack| stack.valid.is_none()) => {
-            (format!("{location} has no version of any object of a repository"), "check the address")
+            (format!("{location} contains no versions of any repository object"), "check the address")
         }
         _ => return Ok(()),
     };
@@ -235,7 +235,7 @@ fn target(
         connect(&choice.stores().only(to), ExpectedContents::Nothing, None, context.interrupt_flag())?;
     if places.iter().any(|place| place.client.location() == target.location()) {
         return Err(
-            Failure::usage("--to names the repository itself").hint("use --apply to bring it back in place")
+            Failure::usage("--to refers to the repository itself").hint("use --apply to recover it in place")
         );
     }
     Ok(target)
@@ -264,7 +264,7 @@ fn finish(
     working: &lock::LockContext<'_>,
 ) -> Result<RecoverOutcome, Failure> {
     let mut repository = opener.open(client.clone())?;
-    repository.keyring().require_role(Role::Maintainer, "bringing snapshots back")?;
+    repository.keyring().require_role(Role::Maintainer, "recovering snapshots")?;
     if !plan.revival.is_empty() {
         let _only_writer = lock_epochs(&repository)?;
         plan.revival.sign(&repository, context.clock.now()).map_err(recover_failure)?;
@@ -300,7 +300,7 @@ fn warn_of_key(context: &Context, why: UnopenedReason<Failure>) {
     };
     context
         .output
-        .warning(&format!("{why}; without a key, planted objects and forgotten snapshots are not found"));
+        .warning(&format!("{why}; without a key, planted objects and forgotten snapshots cannot be detected"));
 }
 
 pub(super) fn survey_failure(error: SurveyError<Failure>) -> Failure {
@@ -320,7 +320,7 @@ pub(super) fn recover_failure(error: RecoverError) -> Failure {
         format!("\n    {}   # {fingerprint}", show::command(&["--as-of", &format::rfc3339(*time)]))
     };
     failure.hint(format!(
-        "choose by its fingerprint; the oldest is first:{}",
+        "choose a repository by its fingerprint (oldest first):{}",
         found.iter().map(line).collect::<String>()
     ))
 }

@@ -32,25 +32,25 @@ use engine::text::{escape, format};
 use crate::cli::commands::check::{self, show::next_step};
 use crate::cli::commands::repair::snapshots::DamagedSnapshot;
 
-/// Repair all that can be repaired without loss, and name the next step
+/// Repair everything that can be repaired without loss, and show the next step
 ///
-/// Lists what is damaged, and repairs it from the rest of the repository: objects from their parity or spare
-/// copies, the index from the packs, and replicas from each other. Adds parity and spares to the objects that
-/// lack them. Copies what is intact out of packs that cannot be mended. If something is left that needs a
-/// decision, it names the command. A restorer's key is required.
+/// Lists the damage, and repairs it from the rest of the repository: objects from their parity or redundant
+/// copies, the index from the packs, and replicas from each other. Adds missing parity and redundant copies.
+/// Copies intact data out of packs that cannot be repaired. If remaining damage needs a decision, it prints the
+/// command to run. Requires a restorer's key.
 ///
-/// It reads every object that has parity or a spare, unless the repository is in a bucket: there it reads what
-/// is known to be damaged, and `lifeboat check --read-data` finds the rest. `lifeboat replica sync --deep` reads
-/// every replica's copy. You can interrupt it at any time.
+/// It reads every object that has parity or a redundant copy. In a bucket, it reads only objects that are known
+/// to be damaged; `lifeboat check --read-data` finds the rest. `lifeboat replica sync --deep` reads every
+/// replica's copy. You can interrupt a repair at any time.
 ///
-/// If the config itself is lost, name the key from `lifeboat key export` with --identity. The exit status is
+/// If the config itself is lost, pass the key from `lifeboat key export` with --identity. The exit status is
 /// 4 if something is lost or cannot be repaired, and 3 if parity could not be added.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat repair --dry-run": "Show what needs repair.",
-    "lifeboat repair": "Repair it.",
+    "lifeboat repair": "Repair the repository.",
     "lifeboat repair --snapshots --dry-run": "Show which files of which snapshots have lost data.",
-    "lifeboat repair --snapshots": "Give up the lost data, and keep the rest of these snapshots.",
+    "lifeboat repair --snapshots": "Discard the lost data, and keep the rest of these snapshots.",
 })]
 pub struct Args {
     /// Show what would be done, and change nothing
@@ -60,26 +60,26 @@ pub struct Args {
     /// Read only what is known to be damaged, and add no parity
     #[arg(long)]
     pub quick: bool,
-    /// Give up lost data: replace each damaged snapshot with what is left of it
+    /// Discard lost data: replace each damaged snapshot with its intact remainder
     ///
     /// A last resort, so that `lifeboat prune` works again. Lost parts of files become zeros, and lost
-    /// directories become empty; a restore still names them. Run `lifeboat check --read-data` first to find
+    /// directories become empty; a restore still reports them. Run `lifeboat check --read-data` first to find
     /// all damage, and then a backup, which stores again what the sources still have. The damaged snapshots
-    /// are forgotten, not deleted: if their data is back by then, `repair` and `prune` reinstate them.
-    /// Protected snapshots are left alone.
+    /// are forgotten, not deleted: if their data becomes available again, `repair` and `prune` reinstate them.
+    /// Protected snapshots are not changed.
     #[arg(long)]
     pub snapshots: bool,
 
     /// Replace a record of `prune` and `key remove` that has no intact copy
     ///
-    /// A last resort, so that backups and `lifeboat prune` work again; put `epochs/` back from another copy
-    /// if you can. Removed keys may be valid again, as may snapshots that they signed after their removal,
-    /// and snapshots that were lost may no longer be missed. If you had brought back a removed key's
-    /// snapshot with `undelete`, do that again.
+    /// A last resort, so that backups and `lifeboat prune` work again; restore `epochs/` from another copy instead
+    /// if you can. Removed keys may become valid again, as may snapshots that they signed after their removal, and
+    /// lost snapshots may no longer be reported as missing. If you had recovered a removed key's snapshot with
+    /// `undelete`, do that again.
     #[arg(long)]
     pub epochs: bool,
 
-    /// Bring back this key slot, which is gone although `key remove` has not removed it
+    /// Restore this key slot, which is missing but was not removed with `key remove`
     ///
     /// Its key opens the repository again, so make sure that nobody deleted the slot on purpose.
     #[arg(long, value_name = "SLOT")]
@@ -147,8 +147,8 @@ fn repair_losslessly(
     let mut restored = Vec::new();
     for slot in &args.slot {
         let unknown = || {
-            Failure::usage(format!("no key slot {slot} is gone and has an intact spare copy"))
-                .hint("`lifeboat check` names those that have")
+            Failure::usage(format!("key slot {slot} is not missing, or has no intact redundant copy"))
+                .hint("`lifeboat check` lists the key slots that can be restored")
         };
         restored.push(restore_slot(repository, slot, args.dry_run)?.ok_or_else(unknown)?.to_string());
     }
@@ -209,7 +209,7 @@ fn print_remaining(
     found.unchecked().iter().for_each(|what| context.output.warning(&format!("not checked: {what}")));
     if !args.snapshots && !damaged.is_empty() {
         let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
-        context.output.warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` names it"));
+        context.output.warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` lists the lost data"));
     }
     let mut text = show::remaining_damage(found, args.dry_run) + &next_step(context, remedy);
     let mut hosts: Vec<&str> = damaged.iter().filter_map(|one| one.backup_of.as_deref()).collect();
@@ -241,7 +241,7 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
     restart::restart(repository, &process::host_name(), context.clock.now())?;
     context.output.warning(&format!(
         "a new record replaces {key}; if you ever removed a key, make sure that `lifeboat key list` does not \
-         show it, forget what it has signed since, and run `lifeboat key rotate`"
+         show it, forget the snapshots it has signed since, and run `lifeboat key rotate`"
     ));
     Ok(())
 }

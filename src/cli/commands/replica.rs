@@ -20,39 +20,39 @@ pub enum ReplicaCommand {
     /// Show which replicas are reachable, and which objects each has or lacks
     ///
     /// Compares listings and sizes, which needs no key. Exit status 6 if a replica is down or behind, 4 if
-    /// copies differ. If too few replicas have an object, a maintainer's key tells whether it is needed.
+    /// copies differ. If too few replicas have an object, a maintainer's key is required to tell whether it is needed.
     #[command(after_help = examples! {
         "lifeboat replica status --repo main":
-            "Who is reachable, what does each have, and what has it missed?",
+            "Show which replicas are reachable, and what each has or lacks.",
         "lifeboat replica status --deep --repo main": "Read all copies as well, and compare their hashes.",
         "lifeboat replica status --repo main --json":
-            "The same for monitoring; exit status 6 where a replica is down or behind.",
+            "The same for monitoring; exit status 6 if a replica is down or behind.",
     })]
     Status(ReplicaStatusArgs),
-    /// Make replicas equal: catch up on what they missed, and copy what others have
+    /// Synchronize replicas: apply missed changes, and copy missing objects
     ///
-    /// Needs no key, and can be interrupted and run again. Copies that differ stay as they are where only a
-    /// key can tell which is right: use --deep. A replica without a repository is only filled if it is given
-    /// by name, because it may be an unmounted disk.
+    /// Requires no key, and can be interrupted and run again. If copies differ and only a key can tell which is
+    /// correct, they are not changed: use --deep. A replica that contains no repository is filled only if you
+    /// specify it by name, because it may be an unmounted disk.
     ///
-    /// If too few replicas have an object, the others have either lost or deleted it. Only then is a key
-    /// needed, a maintainer's: what snapshots need is copied back, and what `prune` has deleted is not.
-    /// The records of deleted snapshots are deleted here; their data is left for the next `prune`, except on a
-    /// mirror in a directory.
+    /// If too few replicas have an object, the others have either lost or deleted it. Only this case requires a
+    /// maintainer's key: objects that snapshots need are copied back, and objects that `prune` has deleted are not.
+    /// This command deletes the records of deleted snapshots; their data is left for the next `prune`, except on
+    /// a mirror in a directory.
     #[command(after_help = examples! {
         "lifeboat replica sync --repo main": "Bring every replica up to date.",
         "lifeboat replica sync offsite --repo main":
-            "Fill this one, which was just added to the configuration; it may be empty.",
+            "Fill a replica that was just added to the configuration; it may be empty.",
         "lifeboat replica sync --deep --repo main":
             "Read all copies of everything, and replace the bad ones with good ones.",
     })]
     Sync(ReplicaSyncArgs),
-    /// Show what the others contain without a replica, before you remove it from the configuration
+    /// Check that the other replicas have everything, before you remove a replica from the configuration
     #[command(after_help = examples! {
         "lifeboat replica remove offsite --repo main":
-            "Do the others have everything without this one? Nothing is deleted.",
+            "Check that the other replicas have everything. Nothing is deleted.",
         "lifeboat replica remove offsite --delete-objects --repo main":
-            "If the others have everything, delete its contents.",
+            "If the others have everything, delete this replica's contents.",
     })]
     Remove(ReplicaRemoveArgs),
     /// Fill a new replica from the others; see `replica sync`
@@ -91,11 +91,11 @@ pub struct ReplicaSyncArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReplicaRemoveArgs {
-    /// Its name
+    /// The replica's name
     #[arg(value_name = "NAME")]
     pub name: String,
 
-    /// Delete its contents, if the others have all of it; all copies are read and compared first
+    /// Delete the replica's contents if the other replicas have everything; all copies are read and compared first
     #[arg(long)]
     pub delete_objects: bool,
 }

@@ -24,34 +24,34 @@ Examples:
   lifeboat rescue web1 --to-disk S3Z9NX0M
       From a rescue system: rebuild web1 on the empty disk with this serial number, ready to boot.
   lifeboat rescue shop --target / --replace
-      After a bad upgrade: put the compose project of the job `shop` back to its last backup.
+      After a bad upgrade: roll back the compose project of the job `shop` to its last backup.
   lifeboat rescue --target /mnt/new --dry-run
-      Show how long restoring every host would take, and whether there is room.
+      Show how long restoring every host would take, and whether there is enough space.
   lifeboat rescue web1 db1/shop --target /mnt/new --confirm standby
-      Bring back a host and a job of another one without questions, on the machine `standby`.";
+      Restore one host and one job of another host without prompts, on the machine `standby`.";
 
-/// Rescue lost hosts: restore all of their jobs, and compare them
+/// Rescue lost hosts: restore all of their jobs, and verify the result
 ///
-/// Takes the newest snapshot of each job. A source or a dump that it lacks, and files that are damaged in it,
-/// come from the newest snapshot that has them whole; the report names them. Shows what comes back, how old
-/// it is, which files it overwrites, and whether there is room. Then restores the files, compares them with
-/// the snapshot, and loads the databases into the servers of this machine. `lifeboat drill` rehearses this
-/// without changing anything.
+/// Uses the newest snapshot of each job. Sources and dumps that it lacks, and files that are damaged in it,
+/// come from the newest snapshot that has them intact; the report lists them. Shows what will be restored, how
+/// old it is, which files will be overwritten, and whether there is enough space. Then restores the files,
+/// compares them with the snapshot, and loads the databases into this machine's servers. `lifeboat drill`
+/// rehearses this without changing anything.
 ///
-/// Onto `/`, a running system, packages, accounts and units come first, and the system keeps what is its own,
-/// such as /boot, /etc/fstab and /usr outside /usr/local; the report names these paths. Where something that
-/// exists would change, the machine's name is asked for.
+/// When restoring onto a running system at `/`, packages, accounts and units are restored first. The system keeps
+/// its own files, such as /boot, /etc/fstab and /usr outside /usr/local; the report lists these paths. If
+/// anything that exists would change, you are asked to confirm by typing the machine's name.
 ///
-/// With --to-disk, a host that has saved `/` and its system's state is rebuilt on new disks, from their
-/// partitions to its databases and its boot loader; see lifeboat-rebuild(7).
+/// With --to-disk, a host whose backup includes `/` and the system state is rebuilt on new disks, including
+/// partitions, databases and the boot loader; see lifeboat-rebuild(7).
 ///
-/// After an interruption, the same command continues. It compares everything again, rows of databases
-/// included, and restores what is missing or differs by then. A database that an earlier rescue has restored
-/// is never overwritten once people use it, and the report names it. A database that failed is loaded.
+/// After an interruption, run the same command to resume. It compares everything again, including database rows,
+/// and restores whatever is missing or differs. A database that an earlier rescue restored is never overwritten
+/// once it is in use, and the report lists it. A database that failed to load is loaded again.
 ///
 /// Exit status 0 only if every job was restored completely; 3 if something is missing or could not be
-/// compared, 4 if something was restored incorrectly, 5 if an objective was missed, 13 if it waits for a
-/// person.
+/// compared, 4 if something was restored incorrectly, 5 if an objective was missed, 13 if it is waiting for
+/// user action.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
@@ -59,22 +59,22 @@ pub struct Args {
     #[arg(value_name = "HOST|JOB")]
     pub names: Vec<String>,
 
-    /// Restore below this directory, with a separate one for each of several hosts; `/` is this system
+    /// Restore below this directory, with one subdirectory per host if there are several; `/` is this system
     #[arg(long, short, value_name = "DIR")]
     pub target: Option<PathBuf>,
 
     /// Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks
     ///
-    /// The first replaces the disk that held `/`. OLD=NEW says which old one is meant, as in sdb=S3Z9NX0M.
-    /// `ask` lists the disks, and lets you pick. A data disk that has survived needs none: it is kept.
+    /// The first disk replaces the one that contained `/`. OLD=NEW specifies which old disk to replace, as in
+    /// sdb=S3Z9NX0M. `ask` lists the disks, and lets you pick. A surviving data disk needs no replacement: it is kept.
     #[arg(long, value_name = "DISK", conflicts_with = "target", value_parser = mapping::normalize)]
     pub to_disk: Vec<String>,
 
-    /// Let this network interface, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable
+    /// Replace network interface OLD with NEW, given by name or MAC address, as in eno1=enp3s0; repeatable
     #[arg(long, value_name = "OLD=NEW", alias = "card", requires = "to_disk")]
     pub interface: Vec<String>,
 
-    /// A script to run in the rebuilt system, by which a drill adds its probe
+    /// A script to run in the rebuilt system, used by drills to add their probe
     #[arg(long, hide = true, requires = "to_disk")]
     pub then: Option<String>,
 
@@ -90,23 +90,23 @@ pub struct Args {
     #[arg(long, value_name = "NAME=FILE", requires = "to_disk", value_parser = parse_secret)]
     pub secret: Vec<(String, PathBuf)>,
 
-    /// Take the newest snapshots until this time, such as the last hour before an attack
+    /// Use the newest snapshots up to this time, such as the last hour before an attack
     ///
-    /// A snapshot that was finished or stored later is skipped, whatever date it bears. Databases with
-    /// `point_in_time` are recovered to this time; without it, to the end of their WAL. `mass-change` stands
-    /// for the time of the last snapshot before that alarm; see lifeboat-alarms(7).
+    /// A snapshot that was finished or stored later is skipped, regardless of its recorded date. Databases with
+    /// `point_in_time` are recovered to this time; without this option, to the end of their WAL. `mass-change` means
+    /// the time of the last snapshot before that alarm; see lifeboat-alarms(7).
     #[arg(long, value_name = "TIME")]
     pub before: Option<String>,
 
-    /// Put compose projects that have data here back to their snapshots, and LOSE what is newer
+    /// Roll back compose projects that have data on this machine to their snapshots, and LOSE newer data
     ///
-    /// Each is stopped, gets the files, databases and images of its snapshot, and is started again.
+    /// Each project is stopped, gets the files, databases and images of its snapshot, and is started again.
     #[arg(long, conflicts_with = "to_disk")]
     pub replace: bool,
 
     /// Afterwards, give this machine the host's name, and resume its backups, schedule and alarms
     ///
-    /// For a host that is gone for good: two machines must not back up under one name. Needs --target /.
+    /// Only for a host that is permanently lost: two machines must not back up under one name. Requires --target /.
     #[arg(long, conflicts_with = "to_disk")]
     pub take_over: bool,
 
@@ -114,7 +114,7 @@ pub struct Args {
     #[arg(long, short = 'n')]
     pub dry_run: bool,
 
-    /// Confirm in advance that this machine may be changed, or a disk overwritten, by its name; repeatable
+    /// Confirm in advance, by name, that this machine may be changed or a disk overwritten; repeatable
     #[arg(long, value_name = "MACHINE|DISK")]
     pub confirm: Vec<String>,
 

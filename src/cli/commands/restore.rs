@@ -48,13 +48,13 @@ use crate::cli::warm_up::ColdStorageArgs;
 ///
 /// Nothing is ever written outside the target, whatever the repository contains. If a file already exists,
 /// only the differences are fetched. To continue an interrupted restore, run the same command again: it
-/// completes the snapshot that was begun, even if `latest` is a newer one by then.
+/// completes the same snapshot, even if `latest` now refers to a newer one.
 ///
-/// A file of several names (hard links) comes back as one, as far as its names are restored. Names outside of
-/// that keep the file that they have: restoring one of them alone parts it from the others.
+/// Hard links are preserved among the restored paths. Links outside the restore keep their existing file, so
+/// restoring only one name of a hard-linked file separates it from the others.
 ///
-/// A SQLite file comes back with its log (`-wal`, `-journal`), which may have its newest changes. Files of a
-/// database that a program is using are not replaced: the program is named, and must be stopped first.
+/// A SQLite file is restored with its log (`-wal`, `-journal`), which may contain its newest changes. Database
+/// files that a program is using are not replaced: the program is reported, and must be stopped first.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat restore latest --target /mnt/new": "Restore everything below a directory.",
@@ -65,7 +65,7 @@ use crate::cli::warm_up::ColdStorageArgs;
     "lifeboat restore latest@db1:/home --target /home --delete --overwrite if-changed":
         "Restore a directory to its old state, and delete everything else in it.",
     "lifeboat restore latest:/dev/vg0/web --to-device /dev/vg0/web":
-        "Write a saved disk back; only what differs is fetched and written.",
+        "Restore a saved disk; only what differs is fetched and written.",
     "lifeboat restore latest --target /mnt/new --plan":
         "Show what it would do, and which packs would have to be warmed up first.",
     "lifeboat restore latest --target /mnt/new --warm-up=bulk":
@@ -82,8 +82,8 @@ pub struct Args {
 
     /// Write below this directory, which is created if necessary
     ///
-    /// Every restored directory gets its mode and owner back. With SNAP:PATH, the target takes the place of
-    /// PATH, and gets them if it is created; an existing target keeps its own.
+    /// The mode and owner of every restored directory are restored too. With SNAP:PATH, the target corresponds to
+    /// PATH, and gets its mode and owner if it is created; an existing target keeps its own.
     #[arg(long, short, value_name = "DIR")]
     pub target: Option<PathBuf>,
 
@@ -105,9 +105,9 @@ pub struct Args {
 
     /// Write a saved disk, or an image file, onto this block device
     ///
-    /// The device must be unused and at least as large; whatever lies beyond the image stays. It is read
-    /// first, and only what differs is fetched and written, zeros too. You are asked to type its name, unless
-    /// --confirm gives it. `lifeboat man disks` is the guide.
+    /// The device must be unused and at least as large as the image; data beyond the image is not changed. The
+    /// device is read first, and only the differences are fetched and written, including zeros. You are asked to
+    /// type its name, unless you pass --confirm. See `lifeboat man disks`.
     #[arg(long, value_name = "DEVICE", conflicts_with_all = [
         "delete", "overwrite", "no_resume", "include", "exclude", "untrusted", "no_owner", "numeric_owner",
         "map_user", "map_group", "no_xattrs",
@@ -135,10 +135,10 @@ pub struct Args {
 
     /// Delete entries at the target that are not in the snapshot
     ///
-    /// Only inside directories that are restored and were backed up. Files without a copy in any backup stay:
-    /// everything that the backup's patterns, marks and limits exclude, even if it was created since, and the
-    /// `.lifeboatignore` files with such patterns. Entries that match an --exclude stay as well, and so does
-    /// everything on other file systems mounted there: restore such a directory by its own path to include
+    /// Deletes only inside directories that are restored and were backed up. Files that no backup would contain
+    /// are kept: everything that the backup's patterns, marker files and limits exclude, even if it was created
+    /// since, and the `.lifeboatignore` files with such patterns. Entries that match an --exclude are kept too, and
+    /// so is everything on other file systems mounted there: restore such a directory by its own path to include
     /// it. Repositories and Lifeboat's own keys, configuration, state and cache are never deleted.
     #[arg(long)]
     pub delete: bool,
@@ -156,11 +156,11 @@ pub struct Args {
     #[command(flatten)]
     pub trust: RestoreTrustArgs,
 
-    /// As --trusted, for devices only
+    /// Like --trusted, for devices only
     #[arg(long, hide = true, conflicts_with = "untrusted")]
     pub allow_devices: bool,
 
-    /// As --trusted, for setuid and setgid bits and file capabilities only
+    /// Like --trusted, for setuid and setgid bits and file capabilities only
     #[arg(long, hide = true, conflicts_with = "untrusted")]
     pub allow_setuid: bool,
 
@@ -173,13 +173,13 @@ const OVERWRITES: &Choices<OverwriteMode> = &[
     (
         "if-changed",
         OverwriteMode::IfChanged,
-        "Replace them unless they are the same: files that are not known to be the ones that were saved \
-         or restored are compared by their contents",
+        "Replace them unless they are identical: files not known to be unchanged since their backup \
+         or restore are compared by content",
     ),
     (
         "by-time",
         OverwriteMode::ByTime,
-        "Replace them unless size and modification time are the same; faster, but misses changes that kept \
+        "Replace them unless size and modification time are the same; faster, but misses changes that preserve \
          both",
     ),
     ("always", OverwriteMode::Always, "Compare their contents, and write the differences"),
@@ -192,14 +192,14 @@ pub struct SelectionArgs {
     /// Only entries that match this pattern; may be given several times
     ///
     /// Patterns are those of `lifeboat backup`: `*.conf` and `app/uploads` match at any depth. A leading
-    /// slash ties a pattern to the top: that of the snapshot, as in /etc/ssh/*.pub, or the path that is
+    /// slash anchors a pattern to the root of the snapshot, as in /etc/ssh/*.pub, or to the path that is
     /// restored to --target.
     #[arg(long, short = 'I', value_name = "PATTERN")]
     pub include: Vec<String>,
 
     /// Skip entries that match this pattern, as with --include; may be given several times
     ///
-    /// With --delete, a pattern that matches nothing ends the restore before it deletes anything: it may be
+    /// With --delete, a pattern that matches nothing aborts the restore before it deletes anything: it may be
     /// mistyped, and the files that it should protect would be deleted.
     #[arg(long, short, value_name = "PATTERN")]
     pub exclude: Vec<String>,
@@ -220,15 +220,15 @@ pub struct OwnerArgs {
     #[arg(long)]
     pub numeric_owner: bool,
 
-    /// Give files of user FROM to TO, each a name or a number; may be given several times
+    /// Map user FROM to user TO, each a name or a number; may be given several times
     #[arg(long, value_name = "FROM:TO", value_parser = parse_owner_map)]
     pub map_user: Vec<(String, String)>,
 
-    /// Give files of group FROM to TO, each a name or a number; may be given several times
+    /// Map group FROM to group TO, each a name or a number; may be given several times
     #[arg(long, value_name = "FROM:TO", value_parser = parse_owner_map)]
     pub map_group: Vec<(String, String)>,
 
-    /// Restore no extended attributes, which include ACLs
+    /// Do not restore extended attributes, including ACLs
     #[arg(long)]
     pub no_xattrs: bool,
 }
@@ -237,7 +237,7 @@ pub struct OwnerArgs {
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Trust")]
 pub struct RestoreTrustArgs {
-    /// Leave out devices, setuid and setgid bits and file capabilities
+    /// Do not restore devices, setuid and setgid bits and file capabilities
     ///
     /// For snapshots whose author might want to take over this machine. This is the default if the snapshot
     /// was signed with a key that has been removed from the repository; then the omitted parts are listed,
@@ -245,7 +245,7 @@ pub struct RestoreTrustArgs {
     #[arg(long)]
     pub untrusted: bool,
 
-    /// Restore them even if the key that signed the snapshot has been removed from the repository
+    /// Restore devices, setuid and setgid bits and file capabilities even if the snapshot's signing key was removed
     #[arg(long, conflicts_with = "untrusted")]
     pub trusted: bool,
 }
@@ -261,11 +261,11 @@ impl RestoreTrustArgs {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if OwnerResolver::new(&owner_policy(&args.owners)).needs_root() {
         return Err(Failure::usage("only root can restore files for another user or group")
-            .hint("run as root, or leave out --map-user and --map-group"));
+            .hint("run as root, or omit --map-user and --map-group"));
     }
     if let Some(device) = args.target.as_deref().filter(|target| is_block_device(target)) {
-        return Err(Failure::usage("--target names a block device, not a directory")
-            .hint(format!("to overwrite it with a saved disk, write --to-device {}", escape::path(device))));
+        return Err(Failure::usage("--target is a block device, not a directory")
+            .hint(format!("to overwrite it with a saved disk, use --to-device {}", escape::path(device))));
     }
     if args.dry_run {
         return restore(args, context);
@@ -295,7 +295,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     }
     if args.delete && snapshot.imported.is_some() {
         let text =
-            "an imported snapshot does not say what its backup left out, so --delete spares what it lacks";
+            "an imported snapshot does not record what its backup excluded, so --delete keeps files that it lacks";
         context.output.warning(text);
     }
     let (snapshot, interrupted) = resume::resumed_or_chosen(args, context, &reading, snapshot)?;
@@ -327,7 +327,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         options.owners.mode = OwnerMode::Numeric;
         context
             .output
-            .note("owners are restored by number: the snapshot is of a whole system, with its own accounts");
+            .note("owners are restored by numeric id: the snapshot contains a whole system, with its own accounts");
     }
     let progress = context.output.progress();
     let answer = |is_allowed: bool| args.trust.is_trusted().or(is_allowed.then_some(true));

@@ -49,7 +49,7 @@ const PATHS_SHOWN: usize = 10;
     "lifeboat rewrite 4f1c2a77 --untag test --tag keep": "Replace one tag with another.",
 })]
 pub struct Args {
-    /// The snapshots: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// The snapshots: `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot, required_unless_present = "all")]
     pub snapshots: Vec<SnapshotName>,
 
@@ -59,7 +59,7 @@ pub struct Args {
 
     /// Remove files and directories that match this pattern; may be given several times
     ///
-    /// Patterns mean the same as in `lifeboat backup`. Dumps of databases and the state of the system are
+    /// Patterns mean the same as in `lifeboat backup`. Database dumps and the system state are
     /// only removed by a pattern that begins with /.lifeboat.
     #[arg(long, short, value_name = "PATTERN", required_unless_present_any = ["tag", "untag"])]
     pub exclude: Vec<String>,
@@ -198,7 +198,7 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
             continue;
         }
         let new = row.new.map_or_else(String::new, |new| format!(" is {} now", new.short()));
-        let verb = if document.dry_run { "would lose" } else { "lost" };
+        let verb = if document.dry_run { "would remove" } else { "removed" };
         let mut changes = Vec::new();
         if row.removed.count > 0 {
             let paths = format::counted(row.removed.count, "path", "paths");

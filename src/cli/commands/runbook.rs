@@ -27,15 +27,15 @@ pub enum RunbookCommand {
     Init(library::RunbookInitArgs),
     /// List the runbooks
     #[command(after_help = examples! {
-        "lifeboat runbook list": "List every runbook with its mistakes and its last run.",
+        "lifeboat runbook list": "List every runbook with its errors and its last run.",
     })]
     List(library::RunbookDirArgs),
-    /// List every mistake in runbooks, with its line
+    /// List every error in runbooks, with its line number
     ///
     /// Finds unknown keys, cycles, missing names, secrets in plain text, unreachable steps, and more. The
-    /// exit status is 2 if there is a mistake.
+    /// exit status is 2 if there is an error.
     #[command(after_help = examples! {
-        "lifeboat runbook lint": "List every mistake in every runbook, with its line.",
+        "lifeboat runbook lint": "List every error in every runbook, with its line number.",
         "lifeboat runbook lint one-host --json": "Check one runbook, for scripts.",
     })]
     Lint(library::RunbookNamesArgs),
@@ -43,7 +43,7 @@ pub enum RunbookCommand {
     #[command(after_help = examples! {
         "lifeboat runbook show full-site-loss": "Show the steps as a tree.",
         "lifeboat runbook show full-site-loss --format markdown --output site.md":
-            "Write a checklist to print, for when no computer works.",
+            "Write a checklist to print, for use when no computer is available.",
         "lifeboat runbook show full-site-loss --format mermaid": "Write a diagram.",
     })]
     Show(library::RunbookShowArgs),
@@ -64,7 +64,7 @@ pub enum RunbookCommand {
     #[command(after_help = examples! {
         "lifeboat runbook resume": "Continue the only unfinished run; a failed step is tried again.",
         "lifeboat runbook resume one-host-20260131-a1b2c3 --done switch":
-            "Continue, with the step in doubt taken as done.",
+            "Continue, treating a step with an unknown outcome as done.",
         "lifeboat runbook resume one-host-20260131-a1b2c3 --take-over":
             "Continue another host's run, from its journal in the repository.",
     })]
@@ -75,7 +75,7 @@ pub enum RunbookCommand {
         "lifeboat runbook status latest --watch": "Watch the last run, from any host.",
     })]
     Status(status::RunbookStatusArgs),
-    /// Approve or refuse what a run asks for
+    /// Approve or refuse a step that is waiting for approval
     ///
     /// Works on the machine that executes the run, and on any other that has the repository and a
     /// maintainer's or restorer's key.
@@ -85,7 +85,7 @@ pub enum RunbookCommand {
             "Refuse it as alice.",
     })]
     Approve(answer::ApproveArgs),
-    /// Acknowledge a message, report a manual step as done, or choose
+    /// Acknowledge a message, report a manual step as done, or choose an option
     #[command(after_help = examples! {
         "lifeboat runbook ack": "Acknowledge a message.",
         "lifeboat runbook ack latest machines --note both-are-up":
@@ -93,10 +93,10 @@ pub enum RunbookCommand {
         "lifeboat runbook ack latest assess --choose lost": "Choose an option.",
     })]
     Ack(answer::RunbookAckArgs),
-    /// End a run for good
+    /// Abort a run permanently
     #[command(after_help = examples! {
         "lifeboat runbook abort latest --reason false-alarm":
-            "End a run for good, and its running programs with it.",
+            "Abort a run permanently, and stop its running programs.",
     })]
     Abort(answer::AbortArgs),
     /// List runs
@@ -118,7 +118,7 @@ pub enum RunbookCommand {
     /// Store runbooks in the repository as well
     #[command(after_help = examples! {
         "lifeboat runbook publish full-site-loss ransomware":
-            "Copy them to the repository, so that they survive the site.",
+            "Copy them to the repository, so that they survive the loss of the site.",
     })]
     Publish(library::RunbookNamesArgs),
     /// Restore runbooks from the repository
@@ -132,7 +132,7 @@ pub enum RunbookCommand {
     /// Create links for answering a question
     #[command(after_help = examples! {
         "lifeboat runbook link latest declare --for alice":
-            "Make links by which alice can approve or refuse, for 8 hours.",
+            "Create links that let alice approve or refuse, for 8 hours.",
     })]
     Link(link::LinkArgs),
     /// Receive answers by link

@@ -23,7 +23,7 @@ pub enum ScheduleCommand {
     ///
     /// Run it again after each change of the configuration: it updates changed files, and removes those that
     /// are no longer needed. Files that it did not write are never changed. As root it installs for the
-    /// system, otherwise for the user. Each of them can schedule one configuration.
+    /// system, otherwise for the user. The system and each user can schedule one configuration each.
     #[command(after_help = examples! {
         "lifeboat schedule install": "Install everything that the configuration schedules.",
         "lifeboat schedule install home": "Only the backups of the job `home`.",
@@ -37,7 +37,7 @@ pub enum ScheduleCommand {
         "lifeboat schedule print --with cron": "Lines for `crontab -e`, for machines without systemd.",
     })]
     Print(ScheduleArgs),
-    /// End scheduled runs, and remove their files
+    /// Stop scheduled runs, and remove their files
     #[command(after_help = examples! {
         "lifeboat schedule remove": "Remove all timers.",
         "lifeboat schedule remove home": "Remove only the timer of the job `home`.",
@@ -50,23 +50,22 @@ pub enum ScheduleCommand {
     List(ScheduleArgs),
     /// Run a task of `schedule list` like its timer does, unless it should be postponed
     ///
-    /// Exit status 14 if this machine is on battery, its network is metered, the repository's server cannot
-    /// be reached, or its disk is not mounted; systemd then tries again every quarter of an hour. A backup
-    /// that is overdue runs on battery too; otherwise it fails, and people are notified, unless the machine has
-    /// just been switched on. In all other cases the exit status is that of the task's
-    /// command.
+    /// Exits with status 14 if this machine is on battery, its network is metered, the repository's server is
+    /// unreachable, or the repository's disk is not mounted; systemd then retries every 15 minutes. An overdue backup
+    /// is not postponed: it runs even on battery, and in the other cases it fails and sends a notification, unless
+    /// the machine has just been switched on. In all other cases, the exit status is that of the task's command.
     #[command(after_help = examples! {
         "lifeboat schedule run backup-home": "Do what the timer does.",
     })]
     Run {
-        /// Its name in `lifeboat schedule list`
+        /// The task's name in `lifeboat schedule list`
         task: String,
     },
 }
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ScheduleArgs {
-    /// Only these jobs, or tasks as `lifeboat schedule list` names them
+    /// Only these jobs, or tasks as listed by `lifeboat schedule list`
     #[arg(value_name = "JOB|TASK")]
     pub names: Vec<String>,
 

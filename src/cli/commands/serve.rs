@@ -20,22 +20,22 @@ const SERVE_ROLES: &Choices<Option<Role>> = &[
     ("writer", Some(Role::Writer), "Adds this host's snapshots; cannot delete, replace or hide anything"),
     ("maintainer", Some(Role::Maintainer), "Also reads everything, forgets and prunes"),
     ("restorer", Some(Role::Restorer), "Reads everything and manages keys; cannot delete data"),
-    ("all", None, "Everything, as `repair` and an administrator's machine need"),
+    ("all", None, "Full access, as required by `repair` and an administrator's machine"),
 ];
 
-/// Keep a repository for hosts that log in over SSH
+/// Serve a repository to hosts that log in over SSH
 ///
-/// Runs on the server, as the forced command of a key in authorized_keys, and speaks to a Lifeboat that was
-/// given an ssh:// address. It holds that key to the rights of a role, the same that `lifeboat store policy`
-/// prints for a bucket. It needs no key of the repository and no configuration. See `lifeboat man ssh`.
+/// Runs on the server as the forced command of a key in authorized_keys, and serves Lifeboat clients that use
+/// an ssh:// address. It restricts that key to the permissions of a role, the same permissions that `lifeboat
+/// store policy` prints for a bucket. It needs no repository key and no configuration. See `lifeboat man ssh`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat serve --role writer --host web1 --quota 500G /srv/backups":
-        "The command for a host's key: a thief of web1 cannot harm what is stored.",
+        "The command for a host's key: an attacker on web1 cannot damage stored data.",
     "lifeboat serve --role all /srv/backups": "The command for an administrator's key.",
 })]
 pub struct Args {
-    /// The rights of this key; repeat it to add up several
+    /// The role of this key; repeat the option to combine roles
     #[arg(long, value_name = "ROLE", required = true, value_parser = one_of(SERVE_ROLES))]
     pub role: Vec<ServeRole>,
 
@@ -43,15 +43,15 @@ pub struct Args {
     #[arg(long, value_name = "NAME", value_parser = parse_host, required_if_eq("role", "writer"))]
     pub host: Option<String>,
 
-    /// Refuse to store more for this host, counting what it added and is still there
+    /// Limit the total size of the data that this host has added and that is still stored
     #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "host")]
     pub quota: Option<u64>,
 
-    /// Refuse larger objects, each of which is held in memory until it is whole
+    /// Reject objects larger than this; each object is buffered in memory until it is complete
     #[arg(long, value_name = "SIZE", value_parser = parse_size, default_value = "256M")]
     pub object_max: u64,
 
-    /// The repository's directory; the client's address must name the same
+    /// The repository's directory; the client's address must specify the same directory
     #[arg(value_name = "DIR")]
     pub directory: PathBuf,
 }

@@ -14,16 +14,16 @@ use operations::setup::{SetupOptions, SetupOutcome, prompt, set_up};
 
 /// Set this machine up: key, repository, configuration, schedule, kit, a first backup and restore
 ///
-/// Lists all that holds data: file systems, unmounted volumes, database servers, compose projects and other
-/// volumes. It proposes jobs for them, and shows what is not covered. As root without paths, it backs up the whole
-/// machine. With paths and --yes, it takes the servers and projects that lie in them.
+/// Finds everything that contains data: file systems, unmounted volumes, database servers, compose projects and
+/// other volumes. It proposes jobs for them, and shows what is not covered. As root without paths, it backs up the
+/// whole machine. With paths and --yes, it includes the servers and projects located in those paths.
 ///
-/// Asks for everything that is not given as an option, shows what it will do, and writes nothing before you
-/// agree. If the machine already has a configuration, it only adds what is missing, such as a new project. After a failure,
-/// run it again: it continues there. It ends by running the scheduled backups in the scheduler's environment.
+/// Prompts for everything that is not passed as an option, shows what it will do, and writes nothing until you
+/// confirm. If the machine already has a configuration, it only adds what is missing, such as a new project. After
+/// a failure, run it again to resume. Finally, it runs the scheduled backups in the scheduler's environment.
 ///
-/// On a machine that was recovered, it replaces the lost key and resumes the backups. It asks for a
-/// passphrase of the repository then, unless the kit is still unpacked or an option gives a key.
+/// On a recovered machine, it replaces the lost key and resumes the backups. It then prompts for a repository
+/// passphrase, unless the kit is still unpacked or an option provides a key.
 /// It refuses to back up while the data has not been restored.
 ///
 /// With --join, or with a writer's key, the machine only backs up. Restores, checks, retention, alarms and
@@ -32,34 +32,34 @@ use operations::setup::{SetupOptions, SetupOutcome, prompt, set_up};
 #[command(after_help = examples! {
     "lifeboat setup": "Ask what to back up, where to, and who is notified; then do the rest.",
     "lifeboat setup /etc /home --repo s3://bucket/web1 --notify https://hooks.slack.com/services/…":
-        "Ask only when, for the passphrase of the kit, and whether to go ahead.",
+        "Prompt only for the schedule, the kit's passphrase, and confirmation.",
     "lifeboat setup /srv --repo /backup/repo --notify nobody --new-passphrase-file kit.pass --yes":
-        "Ask nothing: for tools that set up machines.",
+        "Run without prompts, for provisioning tools.",
     "lifeboat setup --from-restic sftp:backup@nas:restic --exclude-file /etc/restic/excludes --keep-daily 7":
-        "Take over from restic: its snapshots, and the paths that it saves.",
-    "lifeboat setup --whole-machine --repo sftp://nas/backups": "Back up all that a rebuild on an empty disk needs.",
-    "lifeboat setup --join web1.join /etc /srv --yes": "Become a host of a fleet, with a key that only adds.",
+        "Migrate from restic: import its snapshots, and back up the same paths.",
+    "lifeboat setup --whole-machine --repo sftp://nas/backups": "Back up everything needed to rebuild on an empty disk.",
+    "lifeboat setup --join web1.join /etc /srv --yes": "Join a fleet, with a key that can only add backups.",
 })]
 pub struct Args {
-    /// Files and directories to back up; --repo gives the destination
+    /// Files and directories to back up; --repo specifies the destination
     #[arg(value_name = "PATH")]
     pub sources: Vec<PathBuf>,
 
     /// Back up the whole machine: every local file system, its state and its databases
     ///
-    /// From such a backup, `rescue --to-disk` rebuilds it, and `drill --boot` starts it. Needs root.
+    /// From such a backup, `rescue --to-disk` rebuilds the machine, and `drill --boot` boots it. Requires root.
     #[arg(long, conflicts_with = "sources")]
     pub whole_machine: bool,
 
-    /// Take over from restic: import its snapshots, and back up the paths that it has lately saved here
+    /// Migrate from restic: import its snapshots, and back up the paths that it recently saved on this machine
     ///
-    /// The patterns of restic's --exclude are taken over. Its snapshots record no other options, so give exclude
-    /// files and the retention policy again; patterns are then read as restic's.
-    /// The new repository goes beside restic's, unless --repo names a place.
+    /// restic's --exclude patterns are imported. Its snapshots record no other options, so specify exclude files
+    /// and the retention policy again; patterns are then interpreted as in restic. The new repository is created
+    /// next to restic's, unless --repo specifies a location.
     #[arg(long, value_name = "REPOSITORY", conflicts_with = "join")]
     pub from_restic: Option<String>,
 
-    /// Read restic's password from a file (default: from its variables, or ask)
+    /// Read restic's password from a file (default: from restic's environment variables, or prompt)
     #[arg(long, value_name = "FILE")]
     pub restic_password_file: Option<PathBuf>,
 
@@ -73,7 +73,7 @@ pub struct Args {
     #[arg(long, alias = "tell", value_name = "ADDRESS|URL")]
     pub notify: Option<String>,
 
-    /// The kind of that URL, if its host does not show it
+    /// The type of the --notify URL, if it cannot be detected from the host name
     #[arg(long, alias = "tell-as", value_name = "TYPE", requires = "notify", value_parser = prompt::HOOK_TYPES)]
     pub notify_as: Option<String>,
 
@@ -85,17 +85,17 @@ pub struct Args {
     #[arg(long, value_name = "WHEN")]
     pub schedule: Option<String>,
 
-    /// The kit's archive (default: lifeboat-kit-HOST.tar, here unless that is in a source)
+    /// The kit's archive (default: lifeboat-kit-HOST.tar, in the current directory unless that is in a source)
     #[arg(long, value_name = "FILE", conflicts_with = "no_kit")]
     pub kit: Option<PathBuf>,
 
-    /// Dump every database server that runs, also outside the paths, without asking about each
+    /// Dump every running database server, even outside the paths, without asking about each
     #[arg(long)]
     pub dump_databases: bool,
 
-    /// Archive the WAL of PostgreSQL, so that it can be recovered to any second of this long a time
+    /// Archive PostgreSQL's WAL, to allow recovery to any second within this period
     ///
-    /// A server that has never archived is restarted for that.
+    /// A server that has never archived is restarted to enable archiving.
     #[arg(long, value_name = "DURATION", value_parser = parse_window)]
     pub point_in_time: Option<String>,
 
@@ -103,7 +103,7 @@ pub struct Args {
     #[arg(long)]
     pub laptop: bool,
 
-    /// Do not make a kit
+    /// Do not create a kit
     #[arg(long)]
     pub no_kit: bool,
 

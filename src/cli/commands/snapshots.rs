@@ -29,10 +29,10 @@ use crate::cli::commands::drill::show::due_reason;
 /// usual, as after ransomware: the last good one is probably the one before it.
 ///
 /// Every command that takes a snapshot accepts the same names: `latest`; `latest@HOST` and
-/// `latest@HOST/JOB`; `latest~1` for the one before it of the same host and job; the beginning of an id; and
-/// a time, for the newest snapshot begun by then: `2026-12-01`, `"2026-12-01 06:00"`, `yesterday`, `"last
-/// tuesday"`, `"3 days ago"`, `"2 hours ago"`. A day means its end. --host, --job, --tag and --path limit
-/// the choice.
+/// `latest@HOST/JOB`; `latest~1` for the previous snapshot of the same host and job; an id prefix; and a time,
+/// for the newest snapshot started by then: `2026-12-01`, `"2026-12-01 06:00"`, `yesterday`, `"last tuesday"`,
+/// `"3 days ago"`, `"2 hours ago"`. A date means the end of that day. --host, --job, --tag and --path filter
+/// the snapshots.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat snapshots --repo /backup/repo": "List all, by host and job, the newest of each last.",
@@ -42,7 +42,7 @@ use crate::cli::commands::drill::show::due_reason;
     "lifeboat snapshots --json": "All details, for scripts.",
 })]
 pub struct Args {
-    /// Only these: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// Only these snapshots: `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshots: Vec<SnapshotName>,
 
@@ -106,13 +106,13 @@ fn mass_change_notes(snapshots: &[Snapshot]) -> Vec<String> {
     let explain = |[last_good, marked]: [&Snapshot; 2]| {
         let what = match marked.statistics.suspicion {
             Some(Suspicion::Shrunk) => "the source had shrunk",
-            Some(Suspicion::Disguised) => "many files had changed behind their old sizes and times",
-            Some(Suspicion::Incompressible) => "contents had been replaced by noise",
-            _ => "many contents had been replaced",
+            Some(Suspicion::Disguised) => "many files had changed without a change in size or time",
+            Some(Suspicion::Incompressible) => "contents had been replaced by high-entropy data",
+            _ => "the contents of many files had been replaced",
         };
         let (id, before) = (marked.id.short(), last_good.id.short());
         format!(
-            "! mass change in {id}: {what}; the last one before it is {before}, {}",
+            "! mass change in {id}: {what}; the last snapshot before it is {before}, {}",
             minute(last_good.time)
         )
     };

@@ -16,13 +16,13 @@ use engine::text::table::TextTable;
 /// and the repository's objects by kind.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat stats latest": "How large would a restore of it be?",
+    "lifeboat stats latest": "How large would a restore of the newest snapshot be?",
     "lifeboat stats --host web1":
         "How large are all snapshots of one host together, with and without duplicates?",
     "lifeboat stats --json": "The same for scripts.",
 })]
 pub struct Args {
-    /// Only these (default: all): `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// Only these snapshots (default: all): `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshots: Vec<SnapshotName>,
 
@@ -52,7 +52,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         ("segments stored", format::count(repository.segments), format::size(repository.segment_bytes)),
         ("snapshots stored", format::count(repository.snapshots), format::size(repository.snapshot_bytes)),
         ("log files stored", format::count(repository.log_files), format::size(repository.log_bytes)),
-        ("parity and spares", format::count(repository.side_files), format::size(repository.side_bytes)),
+        ("parity and copies", format::count(repository.side_files), format::size(repository.side_bytes)),
         ("other objects", format::count(repository.others), format::size(repository.other_bytes)),
     ] {
         table.row([what.to_owned(), count, size]);

@@ -14,16 +14,16 @@ use operations::status::{health, inventory};
 /// grew in 30 days, the last check and drill, and how many stores have everything. Below that, it lists each
 /// problem with a command that helps. The limits are the [objectives] of lifeboat.toml(5).
 ///
-/// On a machine that `setup` has set up, it names once each new disk, database server, project or volume that no
-/// job covers.
+/// On a machine configured by `setup`, it reports each new disk, database server, project or volume that no job
+/// covers, once.
 ///
-/// It reads this machine's own records, so it answers at once, even if the repository cannot be reached. The
-/// exit status is 5 if an objective is missed, 4 if the last check found damage, and otherwise not 0 if
+/// It reads this machine's own records, so it responds immediately, even if the repository cannot be reached. The
+/// exit status is 5 if an objective is missed, 4 if the last check found damage, and otherwise nonzero if
 /// `--refresh` could not query a repository.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat status": "Is everything all right?",
-    "lifeboat status --refresh": "Ask the repository as well, which has other hosts' backups.",
+    "lifeboat status --refresh": "Query the repository as well, which has other hosts' backups.",
     "lifeboat status --html > backups.html": "A page with a year of backups, sizes and drills.",
 })]
 pub struct Args {

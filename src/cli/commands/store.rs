@@ -26,34 +26,35 @@ const SERVERS: &Choices<S3Vendor> = &[
 pub enum StoreCommand {
     /// Test whether a store is safe for a repository
     ///
-    /// Writes a few objects below `probe/` in the store, and removes them again. Tests whether written
-    /// objects can be read and listed at once, whether ranges are exact, and whether a second create of the
-    /// same name is refused. For an S3 server, it also tests optional features: upload checksums, deleting in batches,
-    /// bringing back and destroying versions, and Object Lock. If objects can be locked, it locks one for a minute, renews
-    /// the lock, and tries to delete and unlock it; a hidden version may remain for that minute. Exit status 1 if a repository would not be safe there.
+    /// Writes a few objects below `probe/` in the store, and removes them again. Tests that new objects can be read
+    /// and listed immediately, that ranged reads are exact, and that creating an existing name fails. For an S3 server,
+    /// it also tests optional features: upload checksums, batch deletes, restoring and deleting versions, and Object
+    /// Lock. If objects can be locked, it locks one for a minute, renews the lock, and tries to delete and unlock it; a
+    /// hidden version may remain for that minute. Exits with status 1 if a repository would not be safe in the store.
     #[command(after_help = examples! {
         "lifeboat store probe 's3://bucket/prefix?endpoint=https://s3.example.com'":
             "Can a repository be kept there? Nothing is left behind.",
-        "lifeboat store probe --repo offsite": "The same for a repository of the configuration.",
+        "lifeboat store probe --repo offsite": "The same for a configured repository.",
     })]
     Probe(ProbeArgs),
 
     /// Print the policy that a role needs, for the bucket's kind of server
     ///
-    /// A writer can add its own host's backups, and delete nothing. A maintainer can also delete unneeded data. A restorer
-    /// can do all that a machine of `setup` does, but destroy no version. Standard error says how to attach the policy, and
-    /// what the server cannot enforce; see lifeboat-stores(7).
+    /// A writer can add its own host's backups, and delete nothing. A maintainer can also delete unneeded data. A
+    /// restorer can do everything that a machine configured by `setup` does, but cannot destroy versions. Instructions
+    /// for attaching the policy, and what the server cannot enforce, are printed to standard error; see
+    /// lifeboat-stores(7).
     ///
     /// With ?lock=MODE in the URL, or `lock` in the configuration, it also grants what locking needs,
     /// and denies what would undo it. Objects encrypted with a KMS key also need kms:GenerateDataKey and
     /// kms:Decrypt on that key.
     #[command(after_help = examples! {
         "lifeboat store policy --role writer --host web1 --bucket backups --prefix prod":
-            "The rights that this backup host needs: it can delete only its own sessions.",
+            "The permissions that this backup host needs: it can delete only its own sessions.",
         "lifeboat store policy --role writer --host web1 's3://backups/prod?lock=compliance&lock-for=30d'":
-            "The same where objects are locked: it may lock for at most 30 days, and unlock nothing.",
+            "The same with Object Lock: it may lock for at most 30 days, and unlock nothing.",
         "lifeboat store policy --role restorer s3://backups/prod":
-            "The rights for the machine that `setup` has configured, and for its kit.",
+            "The permissions for the machine that `setup` has configured, and for its kit.",
     })]
     Policy(PolicyArgs),
 
@@ -87,19 +88,19 @@ pub struct PolicyArgs {
     #[arg(long, value_name = "BUCKET")]
     pub bucket: Option<String>,
 
-    /// The prefix of its keys in that bucket
+    /// The repository's key prefix in that bucket
     #[arg(long, value_name = "PREFIX", requires = "bucket")]
     pub prefix: Option<String>,
 
-    /// The kind of server (default: Amazon without an endpoint, or else as the server answers)
+    /// The kind of server (default: Amazon without an endpoint, otherwise detected from the server's response)
     #[arg(long, value_name = "KIND", value_parser = one_of(SERVERS))]
     pub server: Option<S3Vendor>,
 
-    /// The server's user who gets the rights (default: the name of the host, or of the role)
+    /// The user on the server who gets the permissions (default: the name of the host, or of the role)
     #[arg(long, value_name = "NAME")]
     pub user: Option<String>,
 
-    /// The partition: aws, aws-cn or aws-us-gov
+    /// The AWS partition: aws, aws-cn or aws-us-gov
     #[arg(long, value_name = "NAME", default_value = "aws", value_parser = ["aws", "aws-cn", "aws-us-gov"])]
     pub partition: String,
 

@@ -21,10 +21,10 @@ pub enum SystemCommand {
     /// Capture the machine's state without a backup
     ///
     /// Examines disks, boot loader, packages, services, accounts, network and containers in parallel, each
-    /// with a time limit. Missing facts are warnings; the exit status is 3 if a whole section is missing.
+    /// with a timeout. Missing facts cause warnings; the exit status is 3 if a whole section is missing.
     /// `lifeboat backup --system` does the same and keeps the state in the snapshot.
     ///
-    /// Password hashes, containers' variables and files that hold secrets are left out unless --with-secrets
+    /// Password hashes, container environment variables and files with secrets are omitted unless --with-secrets
     /// is given; a snapshot includes them, because it is encrypted.
     #[command(after_help = examples! {
         "lifeboat system capture": "Print the machine's state as JSON, without secrets.",
@@ -49,7 +49,7 @@ pub enum SystemCommand {
     /// Compare two states, and show what the differences mean for a restore
     ///
     /// Lists everything added, removed or changed from OLD to NEW, the worst first. The severity shows how
-    /// much it matters when OLD is restored: `critical` (it may not start, or needs other disks), `major` (a
+    /// much it matters when OLD is restored: `critical` (it may not boot, or needs other disks), `major` (a
     /// service or connection works differently), `minor`, `info` (changes by itself). If a fact could not be
     /// captured on one side, the difference is `unknown` rather than `removed`.
     #[command(after_help = examples! {
@@ -92,7 +92,7 @@ fn print_result(report: &ReportDocument, format: SystemReportFormat, context: &C
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct SystemShowArgs {
-    /// SNAP, `live`, `live:DIR`, or a file of `system capture`
+    /// SNAP, `live`, `live:DIR`, or a file from `system capture`
     #[arg(value_name = "STATE", default_value = "latest",
           value_parser = OsStringValueParser::new().try_map(parse_state))]
     pub state: SystemStateSource,

@@ -1,4 +1,4 @@
-//! `lifeboat undelete`: brings forgotten snapshots back.
+//! `lifeboat undelete`: recovers forgotten snapshots.
 
 use context::Context;
 use context::epochs::lock_epochs;
@@ -16,24 +16,24 @@ use engine::text::format;
 use engine::text::table::TextTable;
 use serde::Serialize;
 
-/// Bring forgotten snapshots back
+/// Recover forgotten snapshots
 ///
-/// Works until `lifeboat prune` has freed their space. Without arguments, lists such snapshots.
+/// Works until `lifeboat prune` has freed their space. Without arguments, lists the snapshots that can be recovered.
 ///
-/// It also brings back snapshots of a removed key that were missing or unreadable when the key was removed.
-/// Name only those that you trust: a thief may have made others since.
+/// It also recovers snapshots of a removed key that were missing or unreadable when the key was removed.
+/// Specify only snapshots that you trust: an attacker may have created others since.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat undelete": "List the snapshots that can be brought back.",
-    "lifeboat undelete 4f1c2a77": "Bring one back.",
+    "lifeboat undelete": "List the snapshots that can be recovered.",
+    "lifeboat undelete 4f1c2a77": "Recover one snapshot.",
 })]
 pub struct Args {
-    /// The beginnings of the snapshots' ids
+    /// Snapshot id prefixes
     #[arg(value_name = "SNAP")]
     pub snapshots: Vec<String>,
 }
 
-/// The snapshots that can be brought back, or the results for the requested ones.
+/// The snapshots that can be recovered, or the results for the requested ones.
 fn document(forgotten: &[&Snapshot], [back, undecided, too_late]: [&[SnapshotId]; 3]) -> impl Serialize {
     object! { schema: "lifeboat.undelete/1", forgotten, back, undecided, too_late }
 }
@@ -65,9 +65,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             [one] => chosen.push(one),
             [] => {
                 return Err(Failure::usage(format!("no forgotten snapshot begins with {name:?}"))
-                    .hint("`lifeboat undelete` lists those that can be brought back"));
+                    .hint("`lifeboat undelete` lists the snapshots that can be recovered"));
             }
-            _ => return Err(Failure::usage(format!("{name:?} matches several snapshots; give more digits"))),
+            _ => return Err(Failure::usage(format!("{name:?} matches several snapshots; specify more digits"))),
         }
     }
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
@@ -95,7 +95,7 @@ fn list(context: &Context, forgotten: Vec<&Snapshot>) -> CommandResult {
         return context.output.document(&document(&forgotten, [&[]; 3]));
     }
     if forgotten.is_empty() {
-        context.output.note("no forgotten snapshot can be brought back");
+        context.output.note("no forgotten snapshot can be recovered");
         return Ok(CommandOutcome::Done);
     }
     let mut table = TextTable::from_header("ID  TIME  HOST…  SOURCES…");
@@ -123,17 +123,17 @@ fn print_result(context: &Context, all: [&[SnapshotId]; 3]) -> CommandResult {
         return Ok(outcome);
     }
     if !back.is_empty() && !context.output.quiet {
-        context.output.text(&format!("back again: {}\n", short(back)))?;
+        context.output.text(&format!("recovered: {}\n", short(back)))?;
     }
     if !undecided.is_empty() {
         context.output.warn(&format!(
-            "`lifeboat prune` is in progress, so it is not yet known whether {} came back in time: run \
+            "`lifeboat prune` is in progress, so it is not yet known whether {} could be recovered in time: run \
              `lifeboat prune`, then `lifeboat snapshots`",
             short(undecided)
         ));
     }
     if !too_late.is_empty() {
-        context.output.warn(&format!("too late, the data is gone: {}", short(too_late)));
+        context.output.warn(&format!("too late, the data has been pruned: {}", short(too_late)));
     }
     Ok(outcome)
 }

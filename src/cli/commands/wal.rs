@@ -1,4 +1,4 @@
-//! `lifeboat wal`: keeps the write-ahead log of PostgreSQL, for recoveries to a point in time.
+//! `lifeboat wal`: keeps the write-ahead log of PostgreSQL, for point-in-time recovery.
 
 pub(crate) mod fetch;
 mod list;

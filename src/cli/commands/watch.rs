@@ -25,10 +25,10 @@ const QUERY_INTERVAL: Duration = Duration::from_secs(900);
 
 /// Raise an alarm when an objective is missed
 ///
-/// Tells the channels of the problems that `lifeboat status` shows: backups, checks and drills that are overdue
-/// or have failed, destroyed contents, a failing disk, an outdated kit, tasks that will not start. Sends one
-/// notification when a problem begins, and another when it is over; see lifeboat-alarms(7). Also delivers
-/// messages waiting in the outbox, and continues escalations.
+/// Notifies the channels of the problems that `lifeboat status` shows: overdue or failed backups, checks and
+/// drills, destroyed contents, a failing disk, an outdated kit, tasks that will not start. Sends one notification
+/// when a problem begins, and another when it is resolved; see lifeboat-alarms(7). Also delivers messages
+/// waiting in the outbox, and continues escalations.
 ///
 /// With a maintainer's or restorer's key it first queries the repository, and so watches the other hosts
 /// too, each by its own objectives; see lifeboat-fleet(7). Without --once it does that every 15 minutes.
@@ -37,12 +37,12 @@ const QUERY_INTERVAL: Duration = Duration::from_secs(900);
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat watch": "Run until stopped; a systemd service with Type=notify and WatchdogSec= suits it.",
-    "lifeboat watch --once": "Look once: for cron, every few minutes.",
+    "lifeboat watch --once": "Check once: for cron, every few minutes.",
     "lifeboat watch --once --repository":
-        "Before an alarm, ask the repository whether there is a newer snapshot after all.",
+        "Before raising an alarm, query the repository for a newer snapshot.",
 })]
 pub struct Args {
-    /// Check once and end
+    /// Check once and exit
     #[arg(long)]
     pub once: bool,
 
@@ -143,7 +143,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
                     context.output.document(&document)?;
                 }
             }
-            // An error such as a full disk must not end the watch for good.
+            // An error such as a full disk must not stop the watch.
             Err(failure) => context.output.warn(&escape::text(failure.message())),
         }
         while begun.elapsed() < args.interval && !interrupt.is_set() {

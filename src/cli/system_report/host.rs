@@ -42,7 +42,7 @@ pub(crate) fn boot(state: &SystemState, report: &mut ReportDocument) {
         ("secure boot", &boot.secure_boot.map(on_or_off)),
         ("running kernel", &boot.running_kernel),
         ("command line", &boot.command_line),
-        ("initial RAM disks by", &tool.as_deref().map(str::trim)),
+        ("initramfs tool", &tool.as_deref().map(str::trim)),
     ];
     pairs(report, "Boot", facts);
     let loaders = boot.loaders.iter().map(|one| {
@@ -66,12 +66,12 @@ pub(crate) fn boot(state: &SystemState, report: &mut ReportDocument) {
 pub(crate) fn network(state: &SystemState, report: &mut ReportDocument) {
     let network = &state.network;
     let facts: &[(&str, &dyn CellText)] = &[
-        ("set up by", &network.managers),
+        ("managed by", &network.managers),
         ("files", &network.configuration),
         ("name servers", &network.dns.servers),
         ("search", &network.dns.search),
-        ("resolv.conf by", &network.dns.manager),
-        ("firewall by", &network.firewall.managers),
+        ("resolv.conf manager", &network.dns.manager),
+        ("firewall manager", &network.firewall.managers),
     ];
     pairs(report, "Network", facts);
     let interfaces = network.interfaces.iter().map(|one| {

@@ -174,7 +174,7 @@ fn collectors(state: &SystemState, report: &mut ReportDocument) {
         };
         row(&[&one.name, &outcome, &format!("{} ms", one.milliseconds), &one.warnings.join("; ")])
     });
-    rows(report, "How the capture went", &["COLLECTOR", "OUTCOME", "TIME", "WARNINGS"], collectors);
+    rows(report, "Capture results", &["COLLECTOR", "OUTCOME", "TIME", "WARNINGS"], collectors);
 }
 
 fn files(state: &SystemState, report: &mut ReportDocument) {

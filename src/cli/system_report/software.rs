@@ -20,8 +20,8 @@ pub(crate) fn packages(state: &SystemState, report: &mut ReportDocument) {
         ("manager", &manager),
         ("front end", &packages.front_end),
         ("architecture", &packages.architecture),
-        ("further architectures", &packages.foreign_architectures),
-        ("installed", &format!("{}, {manual} of them installed by request", packages.installed.len())),
+        ("foreign architectures", &packages.foreign_architectures),
+        ("installed", &format!("{}, {manual} of them installed manually", packages.installed.len())),
         ("module streams", &packages.module_streams),
     ];
     pairs(report, "Packages", facts);
@@ -37,7 +37,7 @@ pub(crate) fn packages(state: &SystemState, report: &mut ReportDocument) {
     let installed = packages.installed.iter().map(|one| {
         let status = match one.status {
             PackageStatus::Installed => "",
-            PackageStatus::ConfigFiles => "configuration left",
+            PackageStatus::ConfigFiles => "config files only",
             PackageStatus::Broken => "broken",
         };
         row(&[&one.name, &one.version, &one.architecture, &one.is_manual, &one.is_held, &status])

@@ -12,16 +12,16 @@ use support::schema::{SchemaField, TableVariant, ValueKind, field, required, var
 use crate::notify::model::AUDIENCE;
 
 const SECRET: ValueKind = ValueKind::Checked(
-    "the place of the secret: \"file:PATH\", \"env:NAME\", \"command:…\" (for `sh -c`) or \
-     \"credential:NAME\" (of systemd)",
+    "a reference to the secret: \"file:PATH\", \"env:NAME\", \"command:…\" (for `sh -c`) or \
+     \"credential:NAME\" (a systemd credential)",
     // The text may be the secret itself, so the message does not repeat it.
     |text| SecretSource::parse(text).map(drop).ok_or("a secret does not belong in this file".into()),
 );
 const SECRET_OR_TEXT: ValueKind = ValueKind::Checked(
-    "text, or its place: \"file:PATH\", \"env:NAME\", \"command:…\" or \"credential:NAME\"",
+    "text, or a reference to it: \"file:PATH\", \"env:NAME\", \"command:…\" or \"credential:NAME\"",
     |_| Ok(()),
 );
-const SERVER: ValueKind = ValueKind::Checked("https://…, or its place: \"file:PATH\"", |text| {
+const SERVER: ValueKind = ValueKind::Checked("https://…, or a reference to it: \"file:PATH\"", |text| {
     let is_url = text.starts_with("http://") || text.starts_with("https://");
     if is_url || SecretSource::parse(text).is_some() { Ok(()) } else { Err("this is not a URL".into()) }
 });
@@ -54,10 +54,10 @@ pub struct ChannelSettings {
     pub facility: Option<String>,
     /// Send every event, not only problems.
     pub every: Option<bool>,
-    /// Time limit for one attempt.
+    /// Timeout for one attempt.
     #[serde(deserialize_with = "duration")]
     pub timeout: Option<Duration>,
-    /// Time limit for all attempts together.
+    /// Timeout for all attempts together.
     #[serde(deserialize_with = "duration")]
     pub give_up_after: Option<Duration>,
     pub ca_file: Option<PathBuf>,
@@ -82,13 +82,13 @@ impl SchemaValue for ChannelSettings {
         field(
             "every",
             ValueKind::Bool,
-            "Send it everything, successes and repeats too (default: only true for healthchecks, \
+            "Send every event, including successes and repeats (default: true only for healthchecks, \
              opentelemetry, journald and syslog).",
         ),
-        field("timeout", ValueKind::Duration, "How long one attempt may take (default: 15s)."),
-        field("give_up_after", ValueKind::Duration, "How long to keep trying (default: 24h)."),
+        field("timeout", ValueKind::Duration, "Timeout for one delivery attempt (default: 15s)."),
+        field("give_up_after", ValueKind::Duration, "How long to keep retrying (default: 24h)."),
         field("ca_file", ValueKind::Path, "Certificates (PEM) to trust in addition to the machine's."),
-        field("proxy", SECRET_OR_TEXT, "The proxy to go through, such as \"http://proxy:3128\"."),
+        field("proxy", SECRET_OR_TEXT, "The proxy to use, such as \"http://proxy:3128\"."),
         field(
             "repeat_in_doubt",
             ValueKind::Bool,
@@ -97,21 +97,21 @@ impl SchemaValue for ChannelSettings {
         field(
             "audience",
             AUDIENCE,
-            "The wording for messages to the channel itself, not to a contact (default: `personnel`).",
+            "Selects the templates for messages sent to the channel itself, not to a contact (default: `personnel`).",
         ),
     ]);
 }
 
 const CHANNELS: &[TableVariant] = &[
-    variant("email", "Mail by SMTP.", &[EMAIL, LOGIN]),
+    variant("email", "Email via SMTP.", &[EMAIL, LOGIN]),
     variant(
         "twilio",
-        "Text messages by Twilio.",
+        "Text messages via Twilio.",
         &[&[
             required("account", ValueKind::Text, "The account's SID."),
-            required("token", SECRET, "Its token."),
-            required("from", ValueKind::Text, "The number or messaging service that sends."),
-            field("url", SERVER, "Another server."),
+            required("token", SECRET, "The account's auth token."),
+            required("from", ValueKind::Text, "The sender's number or messaging service."),
+            field("url", SERVER, "The API server, if not the default one."),
             field("to", ValueKind::Texts, "Numbers for messages to the channel itself."),
         ]],
     ),
@@ -123,17 +123,17 @@ const CHANNELS: &[TableVariant] = &[
         "A Telegram bot.",
         &[&[
             required("token", SECRET, "The bot's token."),
-            field("url", SERVER, "Another server."),
+            field("url", SERVER, "The API server, if not the default one."),
             field("chat", ValueKind::Text, "The chat for messages to the channel itself."),
         ]],
     ),
     variant("pagerduty", "PagerDuty; `key` is the routing key.", &[INCIDENTS]),
     variant("jsm", "Jira Service Management; `key` is the key of an API integration.", &[INCIDENTS]),
-    variant("opsgenie", "Opsgenie, which ends on 2027-04-05; `key` is the API key.", &[INCIDENTS]),
-    variant("ntfy", "A topic of ntfy.", &[NTFY, LOGIN]),
+    variant("opsgenie", "Opsgenie, which shuts down on 2027-04-05; `key` is the API key.", &[INCIDENTS]),
+    variant("ntfy", "An ntfy topic.", &[NTFY, LOGIN]),
     variant(
         "webhook",
-        "Any web hook; it gets the event as JSON (lifeboat-json(7)).",
+        "A generic webhook; it receives the event as JSON (lifeboat-json(7)).",
         &[&[
             required("url", SERVER, "The URL."),
             field("key", SECRET, "The key that signs each request."),
@@ -142,12 +142,12 @@ const CHANNELS: &[TableVariant] = &[
     ),
     variant(
         "healthchecks",
-        "A check of healthchecks.io or its like.",
+        "A check on healthchecks.io or a compatible service.",
         &[&[required("url", SERVER, "Its URL.")]],
     ),
     variant(
         "opentelemetry",
-        "A collector of OpenTelemetry; each run becomes a span (OTLP over HTTP).",
+        "An OpenTelemetry collector; each run becomes a span (OTLP over HTTP).",
         &[&[
             required("url", SERVER, "The collector's URL, such as \"http://127.0.0.1:4318\"."),
             field("token", SECRET, "A bearer token."),
@@ -155,7 +155,7 @@ const CHANNELS: &[TableVariant] = &[
     ),
     variant(
         "command",
-        "A program; it gets the event as JSON (lifeboat-json(7)).",
+        "A program; it receives the event as JSON (lifeboat-json(7)).",
         &[&[required("program", ValueKind::Texts, "The program and its arguments.")]],
     ),
     variant("journald", "The systemd journal.", &[SOCKET]),
@@ -166,15 +166,15 @@ const CHANNELS: &[TableVariant] = &[
     ),
 ];
 
-const WEBHOOK: &[SchemaField] = &[required("url", SECRET, "The web hook's URL, which is a secret.")];
-const SOCKET: &[SchemaField] = &[field("socket", ValueKind::Path, "The socket, if not the usual one.")];
+const WEBHOOK: &[SchemaField] = &[required("url", SECRET, "The webhook's URL, which is a secret.")];
+const SOCKET: &[SchemaField] = &[field("socket", ValueKind::Path, "The socket, if not the default one.")];
 const LOGIN: &[SchemaField] = &[
     field("user", ValueKind::Text, "The user to log in as."),
     field("password", SECRET, "That user's password."),
 ];
 const INCIDENTS: &[SchemaField] = &[
     required("key", SECRET, "The key."),
-    field("url", SERVER, "The server, if not the usual one, such as the European one."),
+    field("url", SERVER, "The server, if not the default one, such as the EU endpoint."),
 ];
 
 const EMAIL: &[SchemaField] = &[
@@ -183,7 +183,7 @@ const EMAIL: &[SchemaField] = &[
     field(
         "tls",
         ValueKind::Word(SmtpTls::WORDS),
-        "`starttls`, which is required then, or `tls`; `none` only for a server on this machine.",
+        "`starttls` (the server must support it) or `tls`; `none` is allowed only for a server on this machine.",
     ),
     field("to", ValueKind::Texts, "Addresses for messages to the channel itself."),
 ];
@@ -193,7 +193,7 @@ const NTFY: &[SchemaField] = &[
     field("url", SERVER, "The server, if not ntfy.sh."),
     field("token", SECRET, "An access token."),
     field("ack_topic", SECRET_OR_TEXT, "A second topic, for acknowledgements by button."),
-    field("ack_token", SECRET, "A token for that topic, which is sent to all phones."),
+    field("ack_token", SECRET, "An access token for `ack_topic`. The token is sent to all phones."),
 ];
 
 /// Syslog facility names, indexed by facility code.

@@ -15,8 +15,8 @@ const SEVERITY: ValueKind = ValueKind::Word(EventSeverity::WORDS);
 pub(crate) const AUDIENCE: ValueKind = ValueKind::Word(MessageAudience::WORDS);
 const RECIPIENTS: ValueKind = ValueKind::Names(&["contact", "group", "channel"]);
 const ZONE: ValueKind =
-    ValueKind::Checked("a name of the IANA database, such as \"Europe/Berlin\"", |name| {
-        Zone::parse(name).map(drop).ok_or(format!("there is no time zone `{name}`"))
+    ValueKind::Checked("an IANA time zone name, such as \"Europe/Berlin\"", |name| {
+        Zone::parse(name).map(drop).ok_or(format!("unknown time zone `{name}`"))
     });
 pub(crate) const TIME_OF_DAY: ValueKind =
     ValueKind::Checked("hours and minutes, such as \"07:00\"", |text| {
@@ -34,10 +34,10 @@ const MAIL_ADDRESS: ValueKind = ValueKind::Checked("an address such as \"anna@ex
     let (name, domain) = text.rsplit_once('@').unwrap_or_default();
     let is_odd = text.contains(|c: char| c.is_whitespace() || c.is_control());
     let fits = !name.is_empty() && !domain.is_empty() && !is_odd;
-    if fits { Ok(()) } else { Err(format!("`{text}` is not a mail address")) }
+    if fits { Ok(()) } else { Err(format!("`{text}` is not an email address")) }
 });
 const PHONE_NUMBER: ValueKind =
-    ValueKind::Checked("a number with its country's code, such as \"+491701234567\"", |text| {
+    ValueKind::Checked("a number with its country code, such as \"+491701234567\"", |text| {
         let digits = text.strip_prefix('+').unwrap_or_default();
         let fits = (7..=15).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit());
         if fits { Ok(()) } else { Err(format!("`{text}` is not a phone number")) }
@@ -53,10 +53,10 @@ keys! {
         wait: Option<Duration>,
         /// After this time, an ongoing failure is reported again, unless it is acknowledged (default: 24h).
         repeat_after: Option<Duration>,
-        /// The end of a problem that keeps coming back is reported only after this time without it (default:
+        /// A flapping problem is reported as resolved only after it has not recurred for this long (default:
         /// 6h).
         calm_after: Option<Duration>,
-        /// Contacts, groups and channels to which `lifeboat watch` sends one summary of all hosts a day.
+        /// Contacts, groups and channels to which `lifeboat watch` sends a daily summary of all hosts.
         digest_to: Vec<String> = RECIPIENTS,
         /// The earliest time of day for that summary (default: "08:00").
         digest_at: Option<String> = TIME_OF_DAY,
@@ -77,7 +77,7 @@ keys! {
         kind: String [required],
         /// The job or repository.
         name: String [required],
-        /// How much time may lie between two runs.
+        /// The maximum interval between runs.
         every: Duration [required],
     }
 
@@ -102,7 +102,7 @@ keys! {
     pub struct ContactSettings {
         /// The contact's full name, for messages.
         full_name: Option<String>,
-        /// A mail address, for channels of type email.
+        /// An email address, for channels of type email.
         email: Option<String> = MAIL_ADDRESS,
         /// A number such as "+491701234567", for channels of type twilio.
         phone: Option<String> = PHONE_NUMBER,
@@ -112,11 +112,11 @@ keys! {
         channels: Vec<String> [required] = ValueKind::Names(&["channel"]),
         /// Use all channels at once, instead of falling back to the next when one fails.
         all_channels: bool,
-        /// The wording that the contact gets (default: `personnel`).
+        /// Selects the message templates for the contact (default: `personnel`).
         audience: Option<String> = AUDIENCE,
         /// The contact's time zone, such as "Europe/Berlin".
         time_zone: Option<String> = ZONE,
-        /// Quiet hours, in which less urgent messages wait.
+        /// Quiet hours, during which less urgent messages are delayed.
         quiet: Vec<QuietSettings>,
     }
 

@@ -18,20 +18,20 @@ use crate::cluster::configuration::{lines, setting};
 use crate::manifest::layout::ClusterLayout;
 use crate::postgres::psql;
 
-/// The directory in the data directory, and the command that the server runs from the data directory.
+/// The archiver's subdirectory of the data directory, and the server's `archive_command`.
 pub const DIRECTORY: &str = "lifeboat";
 const COMMAND: &str = "sh lifeboat/push %p";
-/// The files in it with the key, and with the addresses of the stores.
+/// The files in that subdirectory that contain the key and the store addresses.
 pub const KEY_FILE: &str = "key";
 pub const ADDRESSES_FILE: &str = "lifeboat.toml";
 /// The query for a primary's WAL position, and the message for a repository that has WAL beyond it.
 pub const POSITION_QUERY: &str = "SELECT to_json(pg_current_wal_insert_lsn()::text)";
 pub const FOREIGN_WAL_MESSAGE: &str = "the repository has another server's WAL for this timeline, as after a clone or a rollback of the \
-    machine; `lifeboat man point-in-time` says how to give this one a timeline of its own";
-/// How long a quiet server may keep a transaction out of the archive.
+    machine; `lifeboat man point-in-time` explains how to give this server a new timeline";
+/// `archive_timeout`: the longest time before an idle server archives a transaction.
 const TIMEOUT: &str = "60s";
 
-/// Asks for an [`ArchiveSettings`].
+/// The query that returns an [`ArchiveSettings`].
 pub(crate) const QUERY: &str = "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
     'directory', s->'data_directory', 'wal_level', s->'wal_level', 'mode', s->'archive_mode', \
     'command', s->'archive_command', 'library', s->'archive_library', \
@@ -52,7 +52,7 @@ pub struct ArchiveSettings {
     pub library: Option<String>,
     pub timeout_seconds: u64,
     pub is_standby: bool,
-    /// The file at which the archiver has failed last, unless it has succeeded since.
+    /// The file that last failed to archive, unless archiving has succeeded since.
     pub failing: Option<String>,
 }
 
@@ -98,14 +98,14 @@ pub fn address(url: &str, layout: &ClusterLayout) -> Option<String> {
 
 /// The line of the file [`ADDRESSES_FILE`] that names a store.
 pub fn address_line(address: &str) -> String {
-    // A string of JSON is one of TOML too.
+    // A JSON string is also a valid TOML string.
     format!("url = {}\n", serde_json::Value::from(address))
 }
 
 /// Returns a message if one of the job's store `addresses` is missing from `text`, the archiver's configuration.
 pub fn missing_store(text: &str, mut addresses: impl Iterator<Item = String>) -> Option<String> {
     let missing = addresses.find(|address| !text.contains(&address_line(address)))?;
-    Some(format!("the archiver does not store the log in {}", missing.split('?').next().unwrap_or_default()))
+    Some(format!("the archiver does not store WAL in {}", missing.split('?').next().unwrap_or_default()))
 }
 
 impl DumpSource {
@@ -116,10 +116,10 @@ impl DumpSource {
     pub fn archiving(&self) -> Result<ArchiveSettings, ContributeError> {
         let answer = self.sql(QUERY)?;
         serde_json::from_str(&answer)
-            .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))
+            .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))
     }
 
-    /// Writes a restore point, ends the segment that has it, and returns that segment's name.
+    /// Creates a restore point, switches to a new segment, and returns the name of the finished segment.
     pub fn finish_segment(&self) -> Result<String, ContributeError> {
         self.sql("SELECT pg_walfile_name(pg_switch_wal()) FROM pg_create_restore_point('lifeboat wal setup')")
     }

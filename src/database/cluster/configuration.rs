@@ -1,14 +1,14 @@
 //! A server's configuration files: finds all that they include, and gathers them for a copy of the cluster.
 //!
-//! The server names only the files in which it has found a setting, and does not start without the others. So the
-//! includes are followed here.
+//! The server reports only the files that contain a setting, but does not start without the others. So this module
+//! follows the includes itself.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::manifest::layout::{ConfigurationPaths, join_normalized};
 
-/// The server's own limit on includes within includes.
+/// The server's own limit on nested includes.
 const DEPTH_MAX: usize = 10;
 /// Debian keeps these beside `postgresql.conf`.
 const DEBIAN_FILES: [&str; 3] = ["start.conf", "pg_ctl.conf", "environment"];
@@ -50,7 +50,7 @@ pub(crate) fn setting(line: &[u8]) -> Option<(String, String)> {
     (!name.is_empty()).then(|| (name.to_lowercase(), value))
 }
 
-/// The line that gives `name` the `value`.
+/// Formats a configuration line that sets `name` to `value`.
 pub fn line(name: &str, value: &str) -> String {
     format!("{name} = '{}'\n", value.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n"))
 }
@@ -115,7 +115,7 @@ fn is_included(name: &str) -> bool {
 }
 
 impl ClusterConfig {
-    /// Reads the files at `paths` with all that they include, and the files `more`.
+    /// Reads the files at `paths`, everything they include, and the extra files `more`.
     pub(crate) fn read(paths: ConfigurationPaths, more: Vec<PathBuf>, reader: &mut dyn ConfigReader) -> Self {
         let companions = DEBIAN_FILES.map(|name| beside(&paths.main, name));
         let mut waiting: Vec<PathBuf> = paths.by_setting().map(|(_, path)| path.to_owned()).into();
@@ -146,8 +146,8 @@ impl ClusterConfig {
         found
     }
 
-    /// The files that make a copy of the data directory `data` start by itself, by their paths in it. They refer to no
-    /// path of the original. Included files from outside the data directory are inlined.
+    /// The files that let a copy of the data directory `data` start on its own, keyed by their path in it. They refer to
+    /// no path of the original. Included files from outside the data directory are inlined.
     pub(crate) fn self_contained_files(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         let mut gathered = BTreeMap::new();
         let usual = ConfigurationPaths::default_in(data);
@@ -170,7 +170,7 @@ impl ClusterConfig {
         into.insert(name.to_owned(), comment_out(&text, is_original_path_setting));
     }
 
-    /// The text of `file` for `place`, with its includes inlined unless they and the file stay where they are.
+    /// The text of `file` for its new location `place`. Includes are inlined unless both they and the file keep their paths.
     fn expanded(
         &self,
         file: &Path,

@@ -1,4 +1,4 @@
-//! PostgreSQL's base backups as an engine.
+//! The database driver for PostgreSQL base backups.
 
 use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
 use machine::action::{CommandLine, PlanAction};

@@ -27,7 +27,7 @@ const INSTALL: &str = script!("installer/install.sh");
 
 pub struct ArchiverInstaller<'a> {
     source: &'a DumpSource,
-    /// As the server sees it.
+    /// The path as the server sees it.
     directory: PathBuf,
     pub owner: AccountIds,
 }
@@ -35,13 +35,13 @@ pub struct ArchiverInstaller<'a> {
 impl<'a> ArchiverInstaller<'a> {
     pub fn open(source: &'a DumpSource, directory: PathBuf) -> Result<Self, ContributeError> {
         let mut invocation = Invocation::new("ls", ["-dnL", "--"]).without_secrets();
-        // The directory may have another group than the server.
+        // The directory's group may differ from the server's.
         invocation.arguments.push(directory.join("postmaster.pid").into());
         let answer = source.output_of(invocation, "")?;
         let mut numbers = answer.split_whitespace().skip(2).map(|number| number.parse().ok());
         let ids = numbers.next().flatten().zip(numbers.next().flatten());
         let (uid, gid) =
-            ids.ok_or_else(|| ContributeError(format!("unexpected answer from ls: {answer:?}")))?;
+            ids.ok_or_else(|| ContributeError(format!("unexpected output from ls: {answer:?}")))?;
         Ok(Self { source, directory, owner: AccountIds { uid, gid } })
     }
 
@@ -68,7 +68,7 @@ impl<'a> ArchiverInstaller<'a> {
         }
     }
 
-    /// The file `name` in `directory`, if it is there.
+    /// Reads the file `name` in `directory`, if it exists.
     pub fn read(&self, directory: &str, name: &str) -> Option<Vec<u8>> {
         self.shell(r#"cat -- "$1""#, &[&format!("{directory}/{name}")], ChildInput::Nothing).ok()
     }
@@ -84,7 +84,7 @@ impl<'a> ArchiverInstaller<'a> {
         self.shell(WRITE, &[&path, mode], ChildInput::Stream(&mut contents)).map(drop)
     }
 
-    /// Runs the new command as the server would, without a file.
+    /// Runs the staged archive command as the server would, but without a WAL file.
     pub fn test_staged(&self) -> Result<(), ContributeError> {
         self.shell(r#"exec sh "$1/push" --check"#, &[STAGING_DIR], ChildInput::Nothing).map(drop)
     }
@@ -93,7 +93,7 @@ impl<'a> ArchiverInstaller<'a> {
         self.shell(INSTALL, &[STAGING_DIR, DIRECTORY, PREVIOUS_DIR], ChildInput::Nothing).map(drop)
     }
 
-    /// Puts back the files that `install` has replaced.
+    /// Restores the files that `install` has replaced.
     pub fn revert(&self) -> Result<(), ContributeError> {
         self.shell(INSTALL, &[PREVIOUS_DIR, DIRECTORY, STAGING_DIR], ChildInput::Nothing).map(drop)
     }

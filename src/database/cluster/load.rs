@@ -15,18 +15,18 @@ impl LoadPlanner<'_> {
         let role = if is_tar { TAR_ROLE } else { DIRECTORY_ROLE };
         self.file(role)?;
         let Some(dir) = target.path.as_deref() else {
-            return invalid_request("a base backup is restored to a data directory: say which with --to");
+            return invalid_request("a base backup is restored to a data directory: specify it with --to");
         };
         if request.is_delta && is_tar {
             return invalid_request(
-                "--delta needs a base backup of files, and this one is a tar of pg_basebackup",
+                "--delta needs a file-level base backup, but this backup is a pg_basebackup tar archive",
             );
         }
         let is_name = |name: &str| {
             !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c))
         };
         if let Some(name) = request.settings.keys().find(|name| !is_name(name)) {
-            return invalid_request(format!("{name:?} is not the name of a setting"));
+            return invalid_request(format!("{name:?} is not a valid setting name"));
         }
         let purpose = match () {
             () if target.is_temporary_server => ClusterRole::Throwaway,

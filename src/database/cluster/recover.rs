@@ -2,7 +2,7 @@
 //!
 //! Everything is prepared in staging directories and moved into place at the very end, so a failure leaves an old
 //! cluster as it was. Only a delta restore works in the old cluster's own files. No server can start on an unfinished
-//! cluster: its `postgresql.auto.conf` asks for a library that does not exist.
+//! cluster: its `postgresql.auto.conf` preloads a library that does not exist.
 
 mod directory;
 mod fetch;
@@ -56,7 +56,7 @@ pub struct RecoveredCluster {
     pub kept: Vec<String>,
     /// What is different from the original.
     pub remarks: Vec<String>,
-    /// Why its server does not start with its own settings, or why its data are in doubt.
+    /// Why the server does not start with its own settings, or why its data may be damaged.
     pub flaw: Option<String>,
 }
 
@@ -102,10 +102,10 @@ pub fn recover(
     if target.is_delta() && !recovered.kept.is_empty() {
         recovered
             .remarks
-            .push("a delta has overwritten the old data; only unarchived WAL and settings are kept".into());
+            .push("--delta overwrote the old data; only unarchived WAL and settings are kept".into());
     }
     let fault = known_fault(context.dump)
-        .map(|fault| format!("the cluster may have the faults of its base backup: {fault}"));
+        .map(|fault| format!("the cluster may have inherited problems from its base backup: {fault}"));
     recovered.flaw = recovered.flaw.or(fault);
     Ok(recovered)
 }

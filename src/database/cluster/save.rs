@@ -47,9 +47,9 @@ struct BaseBackupWriter<'a> {
     session: PsqlSession,
     facts: ClusterFacts,
     layout: ClusterLayout,
-    /// The name of the slot, unless the server had none to spare.
+    /// The name of the slot, unless the server had no free slot.
     slot: Option<String>,
-    /// The archiver's key as the tar has it, for a role that may not read files.
+    /// The archiver's key as found in the tar, for a role that may not read files.
     key: Option<Zeroizing<Vec<u8>>>,
     sink: &'a mut dyn AttachmentSink,
 }
@@ -114,7 +114,7 @@ impl DumpSource {
             // A replication user may not have access to every database.
             let found = self.output_of(psql(server, name), query);
             let found =
-                found.unwrap_or_else(|_| format!("any such tables in {name} (which cannot be queried)"));
+                found.unwrap_or_else(|_| format!("any such tables in {name} (this database cannot be queried)"));
             tables.extend(found.lines().map(str::to_owned));
         }
         let what = "unlogged tables are restored EMPTY (`method = \"dump\"` keeps their rows)";
@@ -181,7 +181,8 @@ impl BaseBackupWriter<'_> {
         let Some(paths) = layout.configuration.clone().filter(|_| self.facts.is_superuser) else {
             // Debian names its clusters like `15/main`. Elsewhere the files are usually in the tar.
             let is_apart = layout.setting("cluster_name").is_some_and(|name| name.contains('/'));
-            let what = "the configuration in /etc/postgresql is not saved, because only a superuser may read it, and not";
+            let what = "the configuration in /etc/postgresql is not saved, because this role is not a superuser and \
+                        cannot read it";
             caveats::record(
                 into,
                 self.sink,
@@ -196,7 +197,7 @@ impl BaseBackupWriter<'_> {
         if !found.files.contains_key(&found.paths.main) {
             let (name, path) = (&self.source.spec.name, found.paths.main.display());
             self.sink.report_omission(&format!(
-                "database {name}: the server cannot read its configuration {path} any more"
+                "database {name}: the server can no longer read its configuration file {path}"
             ));
         }
         for (path, text) in &found.files {

@@ -111,11 +111,11 @@ fn files_are_made_beside_their_place_and_moved_there_last() {
 #[test]
 fn what_is_not_whole_or_not_known_is_refused() {
     for (attachment, complaint) in [
-        (attachment("oracle", &[], &[]), "does not know"),
+        (attachment("oracle", &[], &[]), "does not support"),
         (attachment("sqlite", &[], &[("path", "/a")]), "dump is incomplete"),
-        (attachment("command", &[("dump", "dump", "x")], &[]), "no program is known that loads"),
+        (attachment("command", &[("dump", "dump", "x")], &[]), "no program is configured to load"),
         (attachment("postgres", &[], &[]), "has no database"),
-        (attachment("postgres-base", &[("base.tar", "cluster", "")], &[]), "say which"),
+        (attachment("postgres-base", &[("base.tar", "cluster", "")], &[]), "specify it with --to"),
     ] {
         let error = actions(&attachment, None, &LoadTarget::default()).unwrap_err().to_string();
         assert!(error.contains(complaint), "{error}");

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// The directories of a base backup that hold the data directory and the tablespaces.
 pub(crate) const DATA: &str = "data";
 pub(crate) const TABLESPACES: &str = "tablespaces";
-/// Base backups of any program leave out what begins with this, like the server's temporary files.
+/// Every base backup tool skips names with this prefix, which the server uses for temporary files.
 pub(crate) const EXCLUDED_PREFIX: &str = "pgsql_tmp";
 
 /// All paths are as the server sees them. A base backup of an earlier release has only the data directory.
@@ -18,24 +18,24 @@ pub(crate) const EXCLUDED_PREFIX: &str = "pgsql_tmp";
 #[serde(default)]
 pub struct ClusterLayout {
     pub data: PathBuf,
-    /// Where `pg_wal` leads, if it is a link.
+    /// The target of `pg_wal`, if it is a symlink.
     pub log: Option<PathBuf>,
     pub tablespaces: Vec<Tablespace>,
     /// The name of the cluster's own directory in each tablespace, such as `PG_15_202209061`.
     pub version_directory: String,
     pub configuration: Option<ConfigurationPaths>,
-    /// The values in force of the settings that a recovery asks about.
+    /// The effective values of the settings that a recovery needs.
     pub settings: BTreeMap<String, String>,
-    /// The settings that the server's command line gave, and so no file has.
+    /// Settings from the server's command line, which are in no file.
     pub options: BTreeMap<String, String>,
     pub has_subscriptions: bool,
-    /// The replication slots, which no recovery brings back.
+    /// The replication slots, which no recovery restores.
     pub slots: BTreeSet<String>,
     /// The server's account, its name on this machine, and the mode of the data directory.
     pub owner: Option<AccountIds>,
     pub account: Option<String>,
     pub mode: Option<u32>,
-    /// For a server in a container: where this machine has the directories that are mounted there.
+    /// For a server in a container: the host paths of its mounted directories.
     pub mounts: Option<BTreeMap<PathBuf, PathBuf>>,
 }
 
@@ -51,13 +51,13 @@ pub struct ConfigurationPaths {
     pub main: PathBuf,
     pub hba: PathBuf,
     pub ident: PathBuf,
-    /// Those that `include_dir` names, which must exist even if they are empty.
+    /// The directories that `include_dir` names, which must exist even if they are empty.
     #[serde(default)]
     pub directories: Vec<PathBuf>,
 }
 
 impl ConfigurationPaths {
-    /// Those of a server that is started with `-D directory`.
+    /// The paths for a server that is started with `-D directory`.
     pub(crate) fn default_in(directory: &Path) -> Self {
         let [main, hba, ident] =
             ["postgresql.conf", "pg_hba.conf", "pg_ident.conf"].map(|name| directory.join(name));
@@ -82,7 +82,7 @@ impl ClusterLayout {
         Self { mounts: container.map(mounts), ..Self::default() }
     }
 
-    /// The files for TLS that lie outside the data directory, each with its setting.
+    /// The TLS files outside the data directory, each with its setting.
     pub(crate) fn certificates(&self) -> impl Iterator<Item = (&str, PathBuf)> {
         let named = self
             .settings
@@ -107,7 +107,7 @@ impl ClusterLayout {
         self.settings.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// The directories that a server of this cluster writes to, as this machine has them.
+    /// The directories that a server of this cluster writes to, as host paths.
     pub(crate) fn directories(&self) -> Vec<PathBuf> {
         let spaces = self.tablespaces.iter().map(|space| space.location.join(&self.version_directory));
         let all = [self.data.clone()].into_iter().chain(self.log.clone()).chain(spaces);

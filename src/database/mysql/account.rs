@@ -1,4 +1,4 @@
-//! Accounts and grants as a dump of users spells them.
+//! Parses accounts and grants as they appear in a dump of users.
 
 use std::fmt;
 
@@ -13,14 +13,14 @@ pub(crate) struct MysqlAccount {
 }
 
 impl MysqlAccount {
-    /// The account with which `text` begins, and what follows it.
+    /// Parses the account at the start of `text`, and returns it with the remaining text.
     pub(crate) fn parse_prefix(text: &str) -> Option<(Self, &str)> {
         let (user, rest) = parse_name(text)?;
         let (host, rest) = rest.strip_prefix('@').map_or(Some((String::new(), rest)), parse_name)?;
         Some((Self { user, host: host.to_ascii_lowercase() }, rest))
     }
 
-    /// The accounts of a list with commas, and what follows it.
+    /// Parses a comma-separated list of accounts, and returns it with the remaining text.
     pub(crate) fn parse_list(text: &str) -> Option<(Vec<Self>, &str)> {
         let (first, mut rest) = Self::parse_prefix(text)?;
         let mut all = vec![first];
@@ -46,7 +46,7 @@ impl fmt::Display for MysqlAccount {
     }
 }
 
-/// The quoted name with which `text` begins, and what follows it. Only PUBLIC has no quotes.
+/// Parses the quoted name at the start of `text`, and returns it with the remaining text. Only PUBLIC has no quotes.
 fn parse_name(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix("PUBLIC") {
         return Some(("PUBLIC".into(), rest));
@@ -75,7 +75,7 @@ pub(crate) struct GrantStatement<'a> {
 impl<'a> GrantStatement<'a> {
     pub(crate) fn parse(line: &'a str) -> Option<Self> {
         let rest = line.strip_prefix("GRANT ").or_else(|| line.strip_prefix("REVOKE "))?;
-        // The name of a column may contain the word.
+        // A column name may contain " ON " too.
         rest.match_indices(" ON ").find_map(|(at, word)| {
             let kinds = ["FUNCTION ", "PROCEDURE ", "PACKAGE BODY ", "PACKAGE "];
             let place = &rest[at + word.len()..];
@@ -96,7 +96,7 @@ impl<'a> GrantStatement<'a> {
         self.database.as_ref().is_some_and(is_it)
     }
 
-    /// Whether its pattern has `database`, perhaps among others.
+    /// Whether its pattern matches `database`, perhaps among others.
     pub(crate) fn matches(&self, database: &str) -> bool {
         self.object.is_none() && self.database.as_ref().is_some_and(|pattern| is_like(database, pattern))
     }

@@ -2,7 +2,7 @@
 
 use crate::mysql::literal;
 
-/// A condition that `column` is `name`. The catalogue compares without case and accents, and would take
+/// A condition that `column` is `name`. The catalogue compares without case and accents, and would mistake
 /// `Shop` for `shop` even where both exist.
 pub(crate) fn name_equals(column: &str, name: &str) -> String {
     let name = literal(name);

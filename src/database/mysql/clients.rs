@@ -10,13 +10,13 @@ use engine::sys::process::cpus;
 
 use crate::mysql::session::{self, MysqlSession};
 
-/// The first line of every load. It lifts rules that the data may be older than, and settings that would
-/// change it. Not every server has each setting or allows it, so errors in this line are ignored.
+/// The first line of every load. It disables strict modes that the data may predate, and settings that would
+/// change the data. Not every server has each setting or allows it, so errors in this line are ignored.
 pub(crate) const PERMISSIVE_SETTINGS: &str = "SET sql_mode = ''; SET autocommit = 1; SET max_statement_time = 0; \
     SET check_constraint_checks = 0; SET innodb_strict_mode = 0; SET explicit_defaults_for_timestamp = 1; \
     SET system_versioning_alter_history = KEEP; SET sql_require_primary_key = 0; \
     SET sql_generate_invisible_primary_key = 0; SET restrict_fk_on_non_standard_key = 0;\n";
-/// The last statement of every load. Its answer shows that the client has come that far.
+/// The last statement of every load. Its output proves that the client reached the end.
 pub(crate) const END: &str = "\nSELECT '--lifeboat-end--';\n";
 /// Prefixes the rows of our own queries, among whatever else the client prints.
 pub(crate) const MARKER_PREFIX: &str = "--lifeboat-";
@@ -65,7 +65,8 @@ impl ClientRunner<'_> {
         Ok(half.concat().concat().parse().unwrap_or(1).clamp(1, most))
     }
 
-    /// Runs all of `sql`, whatever fails, and passes errors and marks to `each` as they come. Fails unless the end is reached.
+    /// Runs all of `sql`, continuing after errors, and passes errors and markers to `each` as they come.
+    /// Fails unless the end is reached.
     pub(crate) fn run_forced(
         self,
         database: Option<&str>,
@@ -92,10 +93,10 @@ impl ClientRunner<'_> {
             return Ok(());
         }
         let why = if last.starts_with("ERROR") { last } else { format!("it {}", finished.describe()) };
-        Err(io::Error::other(format!("the client ended too early: {why}")))
+        Err(io::Error::other(format!("the client exited early: {why}")))
     }
 
-    /// The errors and marks of `force`.
+    /// The errors and markers from `run_forced`.
     pub(crate) fn forced_output(self, sql: &[u8]) -> io::Result<Vec<String>> {
         let mut lines = Vec::new();
         self.run_forced(None, sql, |line| lines.push(line.to_owned()))?;

@@ -2,7 +2,7 @@
 //!
 //! The checksums of the dump are taken from its own text, so dumps of every release can be compared. Which
 //! columns are read from the server, and how, also follows from that text. Generated columns are left out,
-//! because the server computes them anew.
+//! because the server recomputes them.
 //!
 //! The client gets its requests in batches and then the end of its input, so it may be a wrapper that buffers.
 
@@ -31,7 +31,7 @@ const REJECTED: &str = "rejected";
 /// The requests for one client. With their end marks, they fit into a pipe.
 const BATCH_BYTES: usize = 32 << 10;
 
-/// A table with so many statements in the dump is read over a connection of its own, while the dump is read on.
+/// A table with this many statements in the dump is read over its own connection, in parallel with the dump.
 const LARGE_STATEMENTS: usize = 4;
 
 /// The differences, if there are any, with the most serious cause.
@@ -67,7 +67,7 @@ pub(crate) fn compare(
     let others = remaining.keys().filter(|name| {
         scope.is_whole() && !staging.is_within && !is_temporary(name) && !staging.omitted.contains(name)
     });
-    remarks.extend(others.map(|name| format!("table {name}: it is not in the dump")));
+    remarks.extend(others.map(|name| format!("table {name}: not in the dump")));
     let mut comparison = ChecksumComparison::new(dumped, &DatabaseChecksums::default());
     comparison.add_reading(&loaded);
     let load_errors = errors.as_deref().filter(|errors| !errors.is_empty() && *errors != REJECTED);
@@ -244,14 +244,14 @@ impl TableComparer<'_> {
         Ok(())
     }
 
-    /// Sends the waiting requests, and reads their answers.
+    /// Sends the waiting requests, and reads their results.
     fn flush_requests(&mut self) -> io::Result<()> {
         let requests = std::mem::take(&mut self.requests);
         self.loaded.merge(query_checksums(self.clients, &requests)?);
         Ok(())
     }
 
-    /// Takes `name` from the tables that are there.
+    /// Removes `name` from the server's remaining tables, and returns it.
     fn find(&mut self, name: &str) -> Option<ServerTable> {
         let name = &self.staging.name_of(name);
         let folded = self.folds_case.then(|| name.to_lowercase());
@@ -281,7 +281,7 @@ impl TableComparer<'_> {
         if !(is_same || is_indirect && self.staging.is_rehearsal) {
             let found = found.engine;
             self.remarks
-                .push(format!("table {name}: the server does not provide {engine}, and uses {found}"));
+                .push(format!("table {name}: the server does not provide {engine}, and uses {found} instead"));
         }
         if is_indirect {
             self.loaded.tables.insert(name.clone(), dumped.sum.total);

@@ -129,7 +129,7 @@ fn start_command(engine: &str, root: &Path) -> String {
         return if is_there("etc/debian_version") {
             format!("apt-get install {engine}-server")
         } else {
-            format!("install the server of {engine}, then `systemctl start {engine}`")
+            format!("install the {engine} server, then run `systemctl start {engine}`")
         };
     }
     let has_script_only = !is_there("run/systemd/system") && is_there(&format!("etc/init.d/{engine}"));

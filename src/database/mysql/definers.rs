@@ -8,7 +8,7 @@ use crate::mysql::catalogue::name_equals;
 use crate::mysql::clients::{ClientRunner, MARKER_PREFIX, error_code};
 use crate::mysql::quoted;
 
-/// How the server refuses a definer.
+/// The error with which the server rejects a definer.
 pub(crate) const DEFINER_DENIED: &str = "ERROR 1227 ";
 
 /// Statements that fail with that error if the account may not use `clause`. They leave nothing behind.
@@ -63,7 +63,7 @@ pub(crate) fn undroppable(
         .iter()
         .map(|what| {
             format!(
-                "{DEFINER_DENIED}for {what}: root has defined it, so dropping it needs the privilege SYSTEM_USER"
+                "{DEFINER_DENIED}for {what}: its definer is root, so dropping it needs the privilege SYSTEM_USER"
             )
         })
         .collect())

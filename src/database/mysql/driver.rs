@@ -1,4 +1,4 @@
-//! MySQL and MariaDB as engines.
+//! The database driver for MySQL and MariaDB.
 
 use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
 use engine::repo::snapshot::engine::DatabaseEngine;
@@ -46,7 +46,7 @@ impl DatabaseDriver for MysqlDriver {
             table_count: MYSQL_TABLES,
             dialect: Some((DatabaseEngine::Mysql, "1")),
             half_loaded: Some(
-                "the database may now have the dump's tables, and lack triggers, views or routines",
+                "the database may now have the dump's tables, but lack triggers, views or routines",
             ),
             probe: Some(ConnectionProbe {
                 processes,
@@ -82,7 +82,7 @@ impl DatabaseDriver for MysqlDriver {
         let account = recorded("run_as").map_or("", |_| " --run-as root");
         message.contains(" denied").then(|| {
             format!(
-                "this user may not load the dump; name an administrator, such as --to root@{socket}{account}"
+                "this user may not load the dump; specify an administrator, such as --to root@{socket}{account}"
             )
         })
     }

@@ -72,7 +72,7 @@ pub fn run(
                 Err(error) => to_output(Err(error)),
             }
         }
-        DumpFilter::NeededRoles => to_output(Err(io::Error::other("only PostgreSQL has a file of roles"))),
+        DumpFilter::NeededRoles => to_output(Err(io::Error::other("only PostgreSQL has a roles file"))),
         DumpFilter::Programs(scope) => {
             let dump = whole()?;
             let finished = create(&stored_programs::prepared(&dump, scope), |mut sql| load(&mut sql))?;
@@ -100,7 +100,8 @@ fn create(sql: &[u8], load: impl Fn(&[u8]) -> SysResult<CommandOutput>) -> SysRe
     let finished = load(&sql)?;
     let remarks = refused.iter().map(|clause| {
         let clause = String::from_utf8_lossy(clause);
-        format!("{REMARK_PREFIX}the restoring account may not set {clause}, so those views, routines, triggers and events now run with its own rights")
+        format!("{REMARK_PREFIX}the restoring account may not set {clause}, so those views, routines, triggers and events now run \
+            with that account's privileges")
     });
     let lines: Vec<String> = finished
         .stderr_tail

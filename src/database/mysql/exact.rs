@@ -1,7 +1,7 @@
 //! Reads the rows of a dump without the dump program, where that program would change them.
 //!
 //! It converts all text to one character set, and the server prints six digits of a `FLOAT`. Neither can be
-//! set per column, and a second connection would see another moment. So if any table has such a column, one
+//! set per column, and a second connection would see a different snapshot. So if any table has such a column, one
 //! session reads the rows of all tables from one snapshot, and the dump program only supplies definitions.
 //! The result is SQL in the program's own form, which the server's client loads as usual.
 
@@ -15,10 +15,10 @@ use crate::mysql::table::{ColumnDefinition, ColumnKind, TableDefinition, quoted}
 /// A statement is ended once it has this size.
 const STATEMENT_BYTES: usize = 512 << 10;
 
-/// A transaction that sees one moment of all databases.
+/// A transaction that sees one consistent snapshot of all databases.
 pub(crate) struct ConsistentRead {
     session: MysqlSession,
-    /// Comments with the moment's position in the binary log, as the dump program writes them.
+    /// Comments with the snapshot's position in the binary log, as the dump program writes them.
     position: String,
     /// Whether the server can load the history of system-versioned tables.
     loads_history: bool,
@@ -166,7 +166,7 @@ fn push_value(out: &mut Vec<u8>, column: &ColumnDefinition, value: Option<&[u8]>
     }
 }
 
-/// The field `column` of the row `row`, or nothing.
+/// The field `column` of the row `row`, or an empty string.
 fn field(rows: &[Vec<String>], row: usize, column: usize) -> &str {
     rows.get(row).and_then(|row| row.get(column)).map_or("", String::as_str)
 }

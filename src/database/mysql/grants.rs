@@ -71,7 +71,7 @@ pub(crate) fn grant(
     if errors.is_empty() { Ok(None) } else { Err(io::Error::other(errors.join("\n"))) }
 }
 
-/// The account that `statement` creates, or gives something to, as it is written there.
+/// The account that `statement` creates, or grants something to, as it is written there.
 fn grantee(statement: &str) -> Option<&str> {
     let after = |word: &str| statement.rsplit_once(word).map(|(_, rest)| rest);
     let rest = statement

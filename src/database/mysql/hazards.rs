@@ -101,7 +101,7 @@ pub(super) fn report_name_collisions(
             if let Some(similar) = left_out.iter().find(|name| is_alike(name, &table)) {
                 sink.report_omission(&omission(
                     &table,
-                    &format!("the dump program takes it for {similar}; rename one of them"),
+                    &format!("the dump program confuses it with {similar}; rename one of them"),
                 ));
             }
         }
@@ -212,7 +212,7 @@ impl DumpSource {
              FROM information_schema.schemata_extensions WHERE options LIKE '%READ ONLY=1%' */";
         let mut names = self.rows(client, query)?.concat();
         names.retain(|name| schemas.iter().any(|schema| schema.name == *name));
-        caveats::record(into, sink, "these databases are read-only, and come back writable", &names);
+        caveats::record(into, sink, "these databases are read-only, but are restored as writable", &names);
         Ok(())
     }
 
@@ -237,7 +237,7 @@ impl DumpSource {
         let rows = self.rows(client, &query)?;
         let named = |row: &Vec<String>| format!("{}.{} ({})", row[0], row[1], row[2]);
         let views: Vec<String> = rows.iter().filter(|row| row.len() == 3).map(named).collect();
-        let what = "these views can be restored only where a database exists that is not in this dump";
+        let what = "these views can be restored only if a database that is not in this dump exists on the server";
         caveats::record(into, sink, what, &views);
         Ok(())
     }

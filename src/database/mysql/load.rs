@@ -45,8 +45,8 @@ const UNSAVED_TRIGGERS: &str = script!("load/unsaved.sh");
 /// statement was reached. The client also prints each failed statement, which may be of any size.
 const FORCED: &str = script!("load/forced.sh");
 
-/// Runs the statements that a query returns. What only MySQL's system users may drop stays; the trial creation has
-/// reported that.
+/// Runs the statements that a query returns. Objects that only MySQL's system users may drop remain; the trial
+/// creation has reported them.
 const DROP: &str = script!("load/drop.sh");
 
 /// The client as `mysql::clients` needs it.
@@ -182,12 +182,12 @@ impl LoadPlanner<'_> {
         }
     }
 
-    /// A condition that the final database has any of them.
+    /// A condition that the final database has any of the tables to restore.
     fn is_live(&self, stage: &StagingNames) -> String {
         has_table(&stage.name, &self.is_chosen("table_name"))
     }
 
-    /// A condition that `column` names a live table that is replaced. One that the backup has not dumped stays, because
+    /// A condition that `column` names a live table that is replaced. A table that was not dumped is kept, because
     /// it may be the only copy.
     fn is_replaced(&self, stage: &StagingNames, column: &str) -> String {
         let kept = omitted_tables(self.attachment, &stage.source);

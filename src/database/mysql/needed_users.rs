@@ -15,7 +15,7 @@ use crate::mysql::account::{GrantStatement, MysqlAccount};
 use crate::mysql::clients::ClientRunner;
 use crate::mysql::{grants, quoted};
 
-/// The detail of a dump with the answer to [`server_id_query`].
+/// The detail of a dump with the result of [`server_id_query`].
 pub(crate) const SERVER_ID: &str = "server_id";
 
 /// What a definer may use of its global privileges inside one database.
@@ -47,7 +47,7 @@ pub(crate) fn server_id_query(is_mariadb: bool) -> &'static str {
     }
 }
 
-/// Restores what `scopes` need of `dump`, and returns remarks. `definers` has a `DEFINER=…` clause in each line.
+/// Restores the accounts in `dump` that `scopes` need, and returns remarks. `definers` has a `DEFINER=…` clause in each line.
 pub(crate) fn restore(
     dump: &str,
     (scopes, definers): (&[LoadScope], &str),
@@ -79,8 +79,8 @@ pub(crate) fn restore(
         );
         let shadowing = selection.definers.iter().filter(|one| would_shadow(one, &present));
         remark(
-            "these definers were not created, because the server would take them for a present account of the same \
-             name; what they have defined may not run",
+            "these definers were not created, because the server would confuse them with an existing account of the same \
+             name; their stored programs may not run",
             shadowing.collect(),
         );
         let dropped = selection.grantees();
@@ -89,12 +89,12 @@ pub(crate) fn restore(
             dropped.difference(&now).collect(),
         );
     } else {
-        remark("these accounts were created as the backup has them, with their passwords", created);
+        remark("these accounts were recreated from the backup, with their passwords", created);
     }
     Ok(remarks)
 }
 
-/// The accounts of the server. MariaDB's PUBLIC is there before its first grant gives it a row.
+/// The accounts of the server. MariaDB's PUBLIC exists before its first grant gives it a row.
 fn accounts(clients: ClientRunner<'_>) -> io::Result<BTreeSet<MysqlAccount>> {
     let account = |row: Vec<String>| {
         let [user, host]: [String; 2] = row.try_into().ok()?;

@@ -46,7 +46,7 @@ pub(crate) fn load_tables(
     clients.run_forced(Some(loader.database), load.analyses.as_bytes(), |line| loader.handle_output(line))?;
     let errors = loader.errors.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner).join("\n");
     let (draft, marker) = (staging.path_of("lifeboat_loading"), staging.path_of(LOADED_MARKER));
-    // A load with errors may lack some tables. One that is lost later must stop the swap.
+    // A load with errors may lack some tables. A table that is lost later must stop the swap.
     let there = clients.query(&format!("SHOW TABLES FROM {}", quoted(staging.database())))?.concat();
     let rows: String = load
         .renamings

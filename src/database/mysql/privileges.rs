@@ -61,13 +61,13 @@ impl DumpSource {
         Ok(true)
     }
 
-    /// Any other failure than a refusal is left to the dump of the users to report.
+    /// Returns false only if access is denied. Other failures are reported later, by the dump of the users.
     pub(super) fn may_read_users(&self, client: &str) -> bool {
         let answer = self.rows(client, "SELECT 1 FROM mysql.user LIMIT 0");
         !answer.is_err_and(|error| error.0.contains("ERROR 1142 "))
     }
 
-    /// Reports what the server may hide from the user. An application that makes its own tables, and may make no programs, is
+    /// Reports what the server may hide from the user. An application that creates its own tables, but may not create programs, is
     /// only warned: its database rarely has any.
     pub(super) fn check_privileges(
         &self,
@@ -91,7 +91,7 @@ impl DumpSource {
         let user = format!("{}@{}", quoted(name), quoted(host));
         if self.spec.databases.is_empty() && grant_scope(&grants, &SEE_DATABASES, "").is_none() {
             sink.report_omission(&format!(
-                "the server shows this user only databases that it has rights to, so others may be \
+                "the server shows this user only databases that it has privileges on, so others may be \
                  missing: list the ones you want in `databases`, or let the user see all: GRANT SHOW \
                  DATABASES ON *.* TO {user};"
             ));
@@ -122,7 +122,7 @@ impl DumpSource {
             set.extend(missing.iter().map(|(_, privilege)| format!("GRANT {privilege} TO {user};")));
         }
         let what = "the server hides triggers, routines or events from the job's account, so the dump lacks any that exist, \
-            and a --replace by this account would drop such triggers. An administrator can grant what is missing";
+            and a --replace by this account would drop such triggers. An administrator can grant the missing privileges";
         let [doubtful, lacking] =
             [doubtful, lacking].map(|set| set.into_iter().reduce(|all, one| format!("{all} {one}")));
         caveats::record(into, sink, what, doubtful.as_slice());

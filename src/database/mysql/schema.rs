@@ -29,12 +29,12 @@ pub(crate) struct MysqlSchema {
 }
 
 impl MysqlSchema {
-    /// What the dump program must not see.
+    /// The tables and views that the dump program must skip.
     pub(crate) fn broken(&self) -> impl Iterator<Item = &String> {
         self.broken_views.iter().chain(&self.unreadable).chain(&self.temporary)
     }
 
-    /// What is not part of the dump of the tables.
+    /// The names to exclude from the dump of the tables.
     pub(crate) fn left_out(&self) -> impl Iterator<Item = &String> {
         self.views.iter().chain(self.broken())
     }
@@ -56,7 +56,7 @@ impl DumpSource {
         let mut there = Vec::new();
         for row in rows {
             let [name, set, collation, more @ ..] = &row[..] else {
-                return Err(ContributeError(format!("unexpected answer from {client}: {row:?}")));
+                return Err(ContributeError(format!("unexpected output from {client}: {row:?}")));
             };
             if !SYSTEM_DATABASES.contains(&name.as_str()) {
                 let alter = format!("ALTER DATABASE CHARACTER SET = {set} COLLATE = {collation}");
@@ -80,7 +80,7 @@ impl DumpSource {
             self.spec.databases.iter().find(|name| there.iter().all(|it| it.name != **name))
         {
             let there = there.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(", ");
-            return Err(ContributeError(format!("there is no database {missing:?}; there are {there}")));
+            return Err(ContributeError(format!("there is no database {missing:?}; the server has {there}")));
         }
         there.retain(|schema| self.spec.is_selected(&schema.name));
         let views = self.rows(
@@ -114,7 +114,7 @@ impl DumpSource {
             let its = || found.iter().filter(|row| row[0] == name);
             let says = |words: &str| its().flatten().any(|text| text.contains(words));
             let has_failed = its().any(|row| row.get(2).is_some_and(|it| it.eq_ignore_ascii_case("error")));
-            // A view whose definer is gone cannot be used, but it can be dumped.
+            // A view whose definer no longer exists cannot be used, but it can be dumped.
             says("references invalid") || has_failed && !says("specified as a definer")
         });
         (schema.broken_views, schema.views) = (broken, whole);
@@ -127,7 +127,7 @@ impl DumpSource {
         let lacking: Vec<String> = schema.broken_views.iter().filter_map(denied).collect();
         if !lacking.is_empty() {
             sink.report_omission(&format!(
-                "these views are not dumped, because their definer lacks a right (grant it, or drop the \
+                "these views are not dumped, because their definer lacks a privilege (grant it, or drop the \
                  view): {}",
                 lacking.join(", ")
             ));
@@ -146,7 +146,7 @@ impl DumpSource {
         Ok(())
     }
 
-    /// Warns of tables that have no snapshots.
+    /// Warns of tables whose storage engine is not transactional.
     pub(super) fn warn_nontransactional_tables(
         &self,
         client: &str,

@@ -12,7 +12,7 @@ use crate::mysql::table::{ColumnDefinition, TableDefinition, mask_quoted, parse_
 
 /// The line in a dump's head which says that its values are the stored bytes, not converted to UTF-8.
 pub(crate) const EXACT_MARKER: &str = "-- Lifeboat wrote the rows of this dump as they are stored.\n";
-/// How the dump of a table begins to load its history.
+/// The prefix of the statement that starts loading a table's history.
 pub(crate) const HISTORY_PREFIX: &str = "/*M!101100 SET @old_system_versioning_insert_history=";
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
@@ -49,7 +49,7 @@ impl<R: BufRead> DumpReader<R> {
         Ok(Some(definition(&mut self.input, &mut self.text)?.map_or(DumpItem::Line, DumpItem::Table)))
     }
 
-    /// The name that follows `start` in the latest piece, and the rest, if the piece begins so.
+    /// The name that follows `start` in the latest piece, and the rest, if the piece begins with `start`.
     pub(crate) fn name_after(&self, start: &str) -> Option<(String, &[u8])> {
         let rest = self.text.strip_prefix(start.as_bytes())?;
         parse_identifier(rest).map(|(name, len)| (name, &rest[len..]))
@@ -76,7 +76,7 @@ fn complete_statement(
 ) -> io::Result<()> {
     while !(text.ends_with(b";\n") && is_whole(text)) {
         if input.read_until(b'\n', text)? == 0 {
-            return Err(io::Error::other("the dump ends within a statement, so it is incomplete"));
+            return Err(io::Error::other("the dump ends in the middle of a statement, so it is incomplete"));
         }
     }
     Ok(())
@@ -84,7 +84,7 @@ fn complete_statement(
 
 pub(crate) fn parse_error(text: &[u8]) -> io::Error {
     let start = String::from_utf8_lossy(&text[..text.len().min(80)]);
-    io::Error::other(format!("cannot understand this statement of the dump: {start:?}"))
+    io::Error::other(format!("cannot parse this statement in the dump: {start:?}"))
 }
 
 /// An `INSERT` statement, whose rows are read one after the other.
@@ -217,7 +217,7 @@ pub(crate) fn push_hex(out: &mut Vec<u8>, bytes: &[u8]) {
     }
 }
 
-/// Corrects a line with which the dump program would do harm; `None` for any other line. Dumps are stored
+/// Corrects a harmful line in the dump program's output; `None` for any other line. Dumps are stored
 /// with these corrections, and older ones get them when they are loaded.
 pub(crate) fn corrected(line: &[u8]) -> Option<Vec<u8>> {
     const MODE: &[u8] = b"/*!40101 SET @OLD_SQL_MODE=@@SQL_MODE, SQL_MODE='NO_AUTO_VALUE_ON_ZERO";

@@ -1,7 +1,7 @@
 //! One connection to a server through its client, for reading rows exactly.
 //!
-//! The client stops at the first error, which then is the error of the next read. The end of an answer is
-//! marked by a further query, so an answer that was cut short never looks complete.
+//! The client stops at the first error, which then is the error of the next read. The end of a result is
+//! marked by a further query, so a truncated result never looks complete.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead as _, BufReader};
@@ -51,7 +51,7 @@ impl MysqlSession {
         Ok(session)
     }
 
-    /// Gives the client all its input at once; the answers to `requests` are then read one after the other.
+    /// Gives the client all its input at once; the results of `requests` are then read one after the other.
     /// All but the last request must fit into a pipe together.
     pub(crate) fn batch<'r>(
         client: ChildSession,
@@ -75,7 +75,7 @@ impl MysqlSession {
         self.read_result()
     }
 
-    /// The rows of the next answer.
+    /// The rows of the next result.
     pub(crate) fn read_result(&mut self) -> io::Result<Vec<Vec<String>>> {
         let mut rows = Vec::new();
         while self.next_line()? {
@@ -85,7 +85,7 @@ impl MysqlSession {
         Ok(rows)
     }
 
-    /// The next row of the answer to a [`select_statement`] of `width` columns; `None` after the last.
+    /// The next row of the result of a [`select_statement`] of `width` columns; `None` after the last.
     pub(crate) fn next_row(&mut self, width: usize) -> io::Result<Option<MysqlRow<'_>>> {
         if !self.next_line()? {
             return Ok(None);
@@ -107,12 +107,12 @@ impl MysqlSession {
         self.client.get_mut().send(&format!("{statements}; SELECT '{END}';\n"))
     }
 
-    /// Reads a line of the answer, without its line feed. Returns false at the end of the answer.
+    /// Reads a line of the result, without its line feed. Returns false at the end of the result.
     fn next_line(&mut self) -> io::Result<bool> {
         self.line.clear();
         self.client.read_until(b'\n', &mut self.line)?;
         if self.line.pop() != Some(b'\n') {
-            return Err(io::Error::other("the client ended too early"));
+            return Err(io::Error::other("the client exited early"));
         }
         Ok(self.line != END.as_bytes())
     }

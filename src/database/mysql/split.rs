@@ -28,7 +28,7 @@ pub struct DumpMetadata {
     pub rows: BTreeMap<String, u64>,
     /// System-versioned tables, whose counts include historical rows.
     pub with_history: BTreeSet<String>,
-    /// Those of them whose history is not in the dump after all.
+    /// The system-versioned tables whose history is not in the dump.
     pub lacks_history: BTreeSet<String>,
     /// Tables whose rows are stored elsewhere.
     pub indirect: BTreeSet<String>,
@@ -124,7 +124,7 @@ impl<R: Read> DumpSplitter<R> {
         while self.advance()? || self.next.take().is_some() {
             if self.piece.starts_with(b"/*!50001 CREATE") || self.piece.starts_with(b"CREATE") {
                 return Err(io::Error::other(
-                    "a view was created during the dump, which does not contain it",
+                    "a view was created during the dump, and is missing from it",
                 ));
             }
         }
@@ -135,7 +135,7 @@ impl<R: Read> DumpSplitter<R> {
         if String::from_utf8_lossy(&self.tail).contains("-- Dump completed") {
             return Ok(None);
         }
-        Err(io::Error::other("the dump has no end mark, so it is incomplete"))
+        Err(io::Error::other("the dump has no end marker, so it is incomplete"))
     }
 
     /// Reads the next piece of text. Returns false when the next database begins or the input ends.

@@ -13,7 +13,7 @@ pub(crate) const PLACED_MARKER: &str = "lifeboat_placed";
 /// `spec::is_temporary` as a pattern for `REGEXP`.
 pub(crate) const TEMPORARY_PATTERN: &str = "'_lifeboat_x?[0-9a-f]{8}$'";
 
-/// A name for `name` that leaves room for the endings of constraints. Backups leave tables with such names out.
+/// A temporary name for `name`, short enough for constraint suffixes. Backups skip tables with such names.
 fn temporary(name: &str, kind: &str, salt: &str) -> String {
     let start: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '_').take(30).collect();
     let hash = blake3::hash(format!("{salt}\n{name}").as_bytes());
@@ -29,7 +29,7 @@ pub(crate) fn old_name(table: &str) -> String {
 pub(crate) struct PendingRename {
     pub temporary: String,
     pub is_table: bool,
-    /// A table's name, or the statement that adds a constraint anew.
+    /// A table's name, or the statement that recreates a constraint.
     pub text: Vec<u8>,
 }
 
@@ -45,7 +45,7 @@ pub(crate) trait StagedNames {
 
     fn name_of(&self, name: &str) -> String;
 
-    /// The same with the database, as SQL.
+    /// The staged name qualified with its database, as SQL.
     fn path_of(&self, name: &str) -> String;
 
     /// `statement` with the temporary name in place of its first quoted one; `None` if it has none.

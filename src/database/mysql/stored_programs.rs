@@ -84,7 +84,7 @@ pub(crate) fn disabled_events_remark(dump: &[u8], scope: &LoadScope) -> Option<S
         all.filter_map(|one| one.enable_keyword().and_then(|_| one.subject())).collect();
     (scope.is_renamed() && scope.is_whole() && !events.is_empty()).then(|| {
         format!(
-            "{} is a copy, so these do not run until ALTER EVENT … ENABLE: {}",
+            "{} is a copy, so these events are disabled until you run ALTER EVENT … ENABLE: {}",
             scope.to,
             events.join(", ")
         )
@@ -150,7 +150,7 @@ pub(crate) fn annotate_error(error: &str, sql: &[u8], first: usize) -> String {
     with_name().unwrap_or_else(|| error.to_owned())
 }
 
-/// Cuts `dump` into statements and lines of comment.
+/// Splits `dump` into statements and comment lines.
 fn statements(dump: &[u8]) -> Vec<&[u8]> {
     let (mut all, mut start, mut end, mut delimiter) = (Vec::new(), 0, 0, &b";"[..]);
     for line in dump.split_inclusive(|byte| *byte == b'\n') {
@@ -306,7 +306,7 @@ impl<'a> SqlStatement<'a> {
     }
 }
 
-/// The length of the space, string or comment at the start of `text`, if there is one.
+/// The length of the whitespace, string or comment at the start of `text`, if there is one.
 fn skippable_len(text: &[u8]) -> Option<usize> {
     let through = |end: &[u8]| {
         let found = text[1..].windows(end.len()).position(|window| window == end);

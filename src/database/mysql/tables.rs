@@ -1,6 +1,6 @@
 //! Prepares the dump of a database's tables for the client that loads it.
 //!
-//! This happens at the load, not at the backup, so that dumps of every release profit from it. Rows that no
+//! This happens at the load, not at the backup, so that dumps of every release benefit from it. Rows that no
 //! server would accept in one statement are sent in parts, and each table gets its statistics.
 
 use std::collections::BTreeSet;
@@ -49,7 +49,7 @@ pub(crate) fn prepared<'a>(
 /// Which connections can take a statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StatementRouting {
-    /// All need it: a setting from before the first table.
+    /// Every connection needs it: a setting from before the first table.
     All,
     First,
     /// Rows whose order does not matter.
@@ -142,7 +142,7 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
     }
 
     fn define(&mut self, table: TableDefinition, out: &mut Vec<u8>) -> io::Result<()> {
-        // InnoDB keeps rows in the order of their primary key. Other indexes than trees lock more than a row.
+        // InnoDB keeps rows in the order of their primary key. Indexes other than B-trees lock more than a row.
         let bare = mask_quoted(&self.script.text);
         let is_special = ["FULLTEXT ", "SPATIAL ", "VECTOR ", "USING HASH", "VERSIONING", "OVERLAPS"]
             .iter()
@@ -244,7 +244,7 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
                     statement.push(b',');
                 }
                 match literal {
-                    // As a whole number it would lose its sign.
+                    // As an integer, negative zero would lose its sign.
                     b"-0" => statement.extend_from_slice(b"-0e0"),
                     _ if is_large && literal.len() > LITERAL_MAX_BYTES => {
                         statement.extend(send_ahead(out, (table, column), literal, &mut parts).bytes());
@@ -295,7 +295,7 @@ fn send_ahead(
     let (mut rest, mut names) = (&bytes[..], Vec::new());
     while !rest.is_empty() {
         let mut len = rest.len().min(PART_BYTES);
-        // Text is cut between its characters.
+        // Split text only at character boundaries.
         while is_text && rest.get(len).is_some_and(|byte| byte & 0xc0 == 0x80) {
             len += 1;
         }

@@ -100,7 +100,7 @@ fn is_denial(error: &str) -> bool {
 }
 
 fn to_result(errors: &[String]) -> CompareResult {
-    let mut lines = vec!["the server refuses a part of the dump, which replacing the database would lose:"];
+    let mut lines = vec!["the server rejects part of the dump; replacing the database would lose that part:"];
     lines.extend(errors.iter().take(ERRORS_MAX).map(String::as_str));
     lines.extend((errors.len() > ERRORS_MAX).then_some("and more errors"));
     if errors.iter().any(|error| is_denial(error)) {

@@ -74,7 +74,7 @@ impl ServerControl for Postmaster {
     fn settings(&self, dump: &Attachment) -> Vec<String> {
         let [libraries, database] =
             LOAD_SETTINGS.map(|name| dump.details.get(name).map_or("", String::as_str));
-        // A snapshot may choose among the installed libraries, but name no other file.
+        // A snapshot may choose among the installed libraries, but cannot name any other file.
         let names = libraries
             .split(',')
             .map(|name| name.trim_matches([' ', '"']).trim_start_matches("$libdir/").trim_end_matches(".so"));
@@ -173,7 +173,7 @@ fn start_command(root: &Path, address: Option<&str>) -> Option<String> {
         return Some(if root.join("etc/debian_version").exists() {
             "apt-get install postgresql".into()
         } else {
-            "install PostgreSQL's server, then `systemctl start postgresql`".into()
+            "install the PostgreSQL server, then run `systemctl start postgresql`".into()
         });
     };
     let mut clusters = versions.iter().rev().flat_map(|version| {

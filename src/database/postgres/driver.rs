@@ -1,4 +1,4 @@
-//! PostgreSQL's dumps as an engine.
+//! The database driver for PostgreSQL dumps.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -97,6 +97,6 @@ impl DatabaseDriver for PostgresDriver {
                 && !["role ", "schema ", "extension "].iter().any(|kind| what.starts_with(kind))
         };
         (missed.filter(is_bare).count() > 0)
-            .then(|| format!("{why}: `lifeboat man postgres` says how to load such a database"))
+            .then(|| format!("{why}: `lifeboat man postgres` explains how to load such a database"))
     }
 }

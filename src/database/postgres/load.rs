@@ -67,7 +67,7 @@ const DIRECT: [&str; 8] = [
     include_str!("load/direct.sh"),
 ];
 
-/// Fails if any of the databases that its arguments name is taken.
+/// Fails if any of the databases that its arguments name is already in use.
 const NONE_EXISTS: &str = script!("load/none_exists.sh");
 
 /// Fails if the database `$1` exists.
@@ -175,7 +175,7 @@ impl LoadPlanner<'_> {
     /// How to treat the contents of a live database; see `way.sh`.
     fn existing_data_policy(&self) -> &'static str {
         match (self.target.resumes, self.target.replace) {
-            // Single tables are tried in a database of their own, if there can be one.
+            // Single tables are tried in a database of their own, if one can be created.
             _ if !self.target.tables.is_empty() => "replace",
             (true, _) => "keep",
             (_, true) if self.is_selective() => "renew",
@@ -382,7 +382,7 @@ impl LoadPlanner<'_> {
     }
 }
 
-/// A script's parameter that is empty for "no".
+/// A boolean script parameter; empty means false.
 fn flag(is_set: bool) -> &'static str {
     if is_set { "1" } else { "" }
 }
@@ -392,7 +392,7 @@ fn major(version: Option<&str>) -> Option<u32> {
     version?.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?.parse().ok()
 }
 
-/// A query that gives 1 if anything was made in the database. Lower object ids are the server's own.
+/// A query that gives 1 if anything was created in the database. Lower object ids are the server's own.
 fn has_objects() -> String {
     let made = ["class", "proc", "type", "namespace"]
         .map(|catalog| format!("EXISTS (SELECT FROM pg_catalog.pg_{catalog} WHERE oid >= 16384)"));

@@ -64,7 +64,7 @@ fn names_in(mut list: &str) -> Vec<&str> {
     names
 }
 
-/// The name with which `text` begins, with its quotes.
+/// The name at the start of `text`, with its quotes.
 fn leading_name(text: &str) -> &str {
     let mut is_quoted = false;
     let end = text.find(|c| {

@@ -1,7 +1,7 @@
 //! Shares one stream of statements among several `psql`, so that a parallel load needs no temporary file.
 //!
 //! The stream is as `pg_restore` prints data: settings, which every connection gets, and then entries, each of which goes to
-//! whichever connection is free. A large `COPY_ROLE` is cut into several, so that one table can keep all of them busy.
+//! whichever connection is free. A large `COPY` is cut into several, so that one table can keep all of them busy.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -149,7 +149,7 @@ impl<R: Read> PartReader<R> {
             } else if line.starts_with(ENTRY) {
                 break;
             } else if line == b"SET transaction_timeout = 0;\n" {
-                // Older servers do not know it, and newer ones get it as an option.
+                // Older servers do not support this setting, and newer ones get it as an option.
                 part.truncate(start);
             } else if !line.starts_with(b"--") {
                 let mut statement = part.split_off(start);

@@ -13,7 +13,7 @@ const BACKEND_QUERY: &str = "SELECT pg_backend_pid(), pg_postmaster_start_time()
 const ROUNDS: usize = 8;
 
 impl DumpSource {
-    /// Fails if `own`, a new session in `database`, does not have a connection to itself.
+    /// Fails if `own`, a new session in `database`, does not have a dedicated server connection.
     pub(super) fn ensure_no_pooler(
         &self,
         own: &mut PsqlSession,
@@ -23,8 +23,8 @@ impl DumpSource {
         for _ in 0..ROUNDS {
             if other.query(BACKEND_QUERY)? == first || own.query(BACKEND_QUERY)? != first {
                 return Err(ContributeError(
-                    "this address is that of a pooler in transaction mode, such as pgbouncer, and a dump through it would break the \
-                     application's sessions; give the job the server's own `host` and `port`, or a pool in session mode"
+                    "this address is a pooler in transaction mode, such as pgbouncer, and a dump through it would break the \
+                     application's sessions; set the job's `host` and `port` to the server itself, or to a pool in session mode"
                         .into(),
                 ));
             }

@@ -55,38 +55,38 @@ const TABLES: &str = "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamesp
     AND left(n.nspname, 3) <> 'pg_' AND has_schema_privilege(n.oid, 'USAGE') IS NOT FALSE \
     AND has_table_privilege(c.oid, 'SELECT') IS NOT FALSE \
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
-/// The manifest is UTF-8. A table whose name may not be is known by its checksum alone.
+/// The manifest is UTF-8, so a table whose name may not be UTF-8 is recorded only by its checksum.
 const HAS_PLAIN_NAME: &str = "AND (getdatabaseencoding() = 'UTF8' OR nspname || relname !~ '[^[:ascii:]]')";
-/// Rows that are spread by the hash of an enum go to other partitions after a load.
+/// Rows that are hash-partitioned by an enum end up in different partitions after a load.
 const KEEPS_ITS_ROWS: &str = "AND NOT EXISTS (SELECT FROM pg_partition_ancestors(c.oid) \
     JOIN pg_partitioned_table ON partrelid = relid JOIN pg_opclass o ON o.oid = ANY (partclass) \
     WHERE partstrat = 'h' AND opcname = 'enum_ops')";
 
 const WITHOUT_LARGE_OBJECTS: (&str, &str) = (
-    "the `options` leave the large objects of these databases out of the dump",
+    "the `options` exclude the large objects of these databases from the dump",
     "SELECT current_database() WHERE EXISTS (SELECT FROM pg_largeobject_metadata)",
 );
 /// What a restore does not reproduce exactly, each with the query that lists the affected objects.
 const CAVEATS: [(&str, &str); 4] = [
     (
         "these tables or materialized views use a function that needs a search path, so a restore may not load them \
-         whole (`lifeboat drill` tries it, and `lifeboat man postgres` says what to do)",
+         completely (test it with `lifeboat drill`; see `lifeboat man postgres`)",
         include_str!("unqualified.sql"),
     ),
     (
-        "these subscriptions are restored disabled (`lifeboat man postgres` says what to do)",
+        "these subscriptions are restored disabled (see `lifeboat man postgres`)",
         "SELECT format('%I in %I', subname, datname) FROM pg_subscription JOIN pg_database d \
          ON d.oid = subdbid WHERE subenabled AND datname = current_database() ORDER BY 1",
     ),
     (
-        "these materialized views are filled from foreign tables, and stay empty if a restore cannot reach those",
+        "these materialized views are filled from foreign tables, and stay empty if a restore cannot reach those tables",
         "WITH RECURSIVE far(oid) AS (SELECT oid FROM pg_class WHERE relkind = 'f' UNION SELECT ev_class FROM far \
          JOIN pg_depend ON refobjid = far.oid JOIN pg_rewrite r ON r.oid = objid AND classid = r.tableoid) \
          SELECT format('%I in %I', relname, current_database()) FROM far JOIN pg_class c ON c.oid = far.oid \
          WHERE relkind = 'm' AND relispopulated ORDER BY 1",
     ),
     (
-        "the money in these databases can be loaded only by a server with the same lc_monetary",
+        "the `money` values in these databases can be loaded only by a server with the same lc_monetary",
         "SELECT format('%I (%s)', current_database(), current_setting('lc_monetary')) \
          WHERE (-1234.5)::money::text <> '-$1,234.50' AND EXISTS (SELECT FROM pg_attribute \
          WHERE atttypid IN ('money'::regtype, 'money[]'::regtype) AND attrelid >= 16384)",
@@ -115,7 +115,7 @@ pub(super) fn is_selective(options: &[String]) -> bool {
 pub(crate) fn contents_query(again: bool, with_sequences: bool) -> String {
     let lines: Vec<&str> =
         include_str!("contents.sql").lines().filter(|line| !line.starts_with("--")).collect();
-    // Scripts that want less replace the first line.
+    // Scripts that need only part of the data replace the first line.
     let all = "\\set parts 1 \\set part 0 \\set chosen true \\set whole true";
     format!("{all}\n\\set again {again}\n\\set sequences {with_sequences}\n{}\n", lines.join("\n"))
 }
@@ -190,10 +190,10 @@ fn tables(session: &mut PsqlSession) -> Result<Vec<(String, String, String)>, Co
         if knows_ancestors { KEEPS_ITS_ROWS } else { "" }
     ))?;
     serde_json::from_str(&list)
-        .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))
+        .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))
 }
 
-/// Sequences are left out, because they move on regardless of the snapshot.
+/// Sequences are left out, because they advance regardless of the snapshot.
 fn checksums(session: &mut PsqlSession, has_failed: &AtomicBool) -> io::Result<DatabaseChecksums> {
     session.dialogue.send(&contents_query(false, false))?;
     let answer = AbortableReader { inner: &mut session.dialogue, has_failed };

@@ -36,7 +36,7 @@ impl PsqlSession {
         }
     }
 
-    /// Like `ask`, but `None` if the server refuses the one statement `query`.
+    /// Like `query`, but `None` if the server refuses the one statement `query`.
     pub(crate) fn try_query(&mut self, query: &str) -> Result<Option<String>, ContributeError> {
         let end = if query.ends_with("\\gexec") { "" } else { ";" };
         let answer = self
@@ -48,7 +48,7 @@ impl PsqlSession {
     /// The result of `query`, which is one value of JSON.
     pub(crate) fn query_json<T: DeserializeOwned>(&mut self, query: &str) -> Result<T, ContributeError> {
         serde_json::from_str(&self.query(query)?)
-            .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))
+            .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))
     }
 
     pub(crate) fn close(self) -> Result<(), ContributeError> {

@@ -32,7 +32,7 @@ impl LoadPlanner<'_> {
         let target = self.target;
         let Some(path) = target.path.as_deref() else {
             return invalid_request(
-                "a Redis database is restored to its server's directory: say which with --to",
+                "a Redis database is restored to its server's directory: specify it with --to",
             );
         };
         let path = if path.ends_with(".rdb") {
@@ -54,7 +54,7 @@ impl LoadPlanner<'_> {
             return invalid_request(format!("{} has a shard with an invalid name", self.attachment.name));
         }
         commands.extend(files.iter().flat_map(|(_, path, _)| self.fail_if_exists(path)));
-        // The server's own file comes last, so that it is there only if the others are.
+        // The server's own file comes last, so that it exists only if the others do.
         for (file, path, append) in files.iter().rev() {
             let part = temporary_path(path);
             commands.push(CommandLine { stdin: self.entry(file), ..target.script(WRITE_REDIS, &[&part]) });

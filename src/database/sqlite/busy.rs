@@ -41,7 +41,7 @@ fn is_busy(path: &Path) -> bool {
     ["", "-wal"].iter().any(is_recent) && is_sqlite(path)
 }
 
-/// Fails with the reason unless `sqlite3` can read the file beside its service.
+/// Fails with the reason unless `sqlite3` can read the file while its service runs.
 pub fn ensure_readable(path: &Path) -> Result<(), String> {
     let words = ["-cmd".into(), ".timeout 5000".into(), uri(path), "PRAGMA schema_version".into()];
     match Invocation::new("sqlite3", words)

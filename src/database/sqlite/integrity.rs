@@ -25,7 +25,7 @@ const PAGE_DEFAULT_BYTES: u16 = 4096;
 /// Complaints of `quick_check` that depend on an application's own collations, tokenizers or history.
 const BENIGN_FINDINGS: [&str; 3] = ["not in PRIMARY KEY order", "inverted index", "NULL value in"];
 
-/// The result for the regular file `path` of `size_bytes`; `None` if it is no SQLite database in use.
+/// The result for the regular file `path` of `size_bytes`; `None` if it is not a SQLite database in use.
 pub fn check(path: &Path, size_bytes: u64, interrupt: &Interrupt) -> Option<CheckResult> {
     let name = path.file_name()?.to_string_lossy().to_lowercase();
     let is_named = EXTENSIONS.iter().any(|extension| path.extension().is_some_and(|own| own == *extension));

@@ -100,20 +100,20 @@ impl LoadPlanner<'_> {
     /// The file to restore to. A new name is that of a file beside the original.
     fn sqlite_path(&self) -> Result<String, LoadRequestError> {
         let Some(path) = self.target.path.as_deref() else {
-            return invalid_request("a SQLite database is restored to a file: say which with --to");
+            return invalid_request("a SQLite database is restored to a file: specify it with --to");
         };
         match self.target.rename.as_deref() {
             None => Ok(path.to_owned()),
             Some(name)
                 if name.contains('/') || self.attachment.details.get("path").is_none_or(|it| it != path) =>
             {
-                invalid_request("--as names a file beside the original; for another place, use --to alone")
+                invalid_request("--as names a file beside the original; for another location, use --to alone")
             }
             Some(name) => Ok(Path::new(path).with_file_name(name).to_string_lossy().into_owned()),
         }
     }
 
-    /// A query of the copy `part` for the statements that bring the chosen tables with their row ids,
+    /// A query of the copy `part` for the statements that copy the chosen tables with their row ids,
     /// counters, indexes and triggers; and a query of the destination for the tables that are in the way.
     fn sqlite_queries(&self, part: &str) -> (String, String) {
         let literal = |text: &str| format!("'{}'", text.replace('\'', "''"));

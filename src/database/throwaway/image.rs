@@ -1,7 +1,7 @@
 //! A temporary server in a container, from the image in which the dump was taken.
 //!
-//! It has the very version and extensions of the original, which this machine may lack. The container has no
-//! network, and its data lie below the sandbox's root like any other temporary server's. Nothing is pulled: the
+//! It has the exact version and extensions of the original, which this machine may lack. The container has no
+//! network, and its data is below the sandbox's root like any other temporary server's. Nothing is pulled: the
 //! snapshot names the image, and its author must not choose what a drill downloads.
 
 use engine::base::hex;

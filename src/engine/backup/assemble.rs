@@ -51,7 +51,7 @@ pub(crate) struct AssemblerContext<'e, 'c> {
     /// The previous backup, if it can be used.
     pub files_cache: Option<&'c FilesCache>,
     pub sources: usize,
-    /// True if the job's `freeze` holds while the sources are read.
+    /// True if the job's `freeze` is in effect while the sources are read.
     pub is_frozen: bool,
     /// True if all chunks in the files cache are known to be stored, so they need not be looked up.
     pub all_chunks_stored: bool,
@@ -130,7 +130,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.root.take().ok_or(BackupError::Worker)
     }
 
-    /// Goes through `frames` and whatever lies below, until the root's tree is stored.
+    /// Processes `frames` and their subdirectories, until the root tree is stored.
     fn process_frames(&mut self, mut frames: Vec<AssemblerFrame<'c>>) -> Result<(), BackupError> {
         while let Some(frame) = frames.last_mut() {
             self.check_stopped()?;

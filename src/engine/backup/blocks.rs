@@ -70,7 +70,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
             ChunkKind::Meta => (&mut self.meta, limits::BLOCK_TARGET_BYTES),
         };
         if block.plain.capacity() == 0 {
-            // Untouched memory costs nothing, whereas growing leaves the old buffer behind.
+            // Preallocate: untouched pages cost nothing, whereas reallocating leaves the old buffer in the heap.
             block.plain =
                 Vec::with_capacity(limits::BLOCK_TARGET_MAX_BYTES + self.uploader.chunker().max_bytes());
         }
@@ -79,8 +79,8 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         if block.plain.len() >= target { self.flush_block(kind) } else { Ok(()) }
     }
 
-    /// Stores the chunks of contents that lie in `piece` and end at `ends`, and returns their ids. If the new
-    /// ones are enough for a block, they are compressed where they are.
+    /// Stores the data chunks in `piece`, which end at the offsets `ends`, and returns their ids. If the new chunks
+    /// fill a block, they are compressed without copying.
     pub(crate) fn put_piece(
         &mut self,
         mut piece: Vec<u8>,
@@ -120,7 +120,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         Ok(ids)
     }
 
-    /// Like [`Self::put_all`], for a tree or a list that consists of `parts`; it is never whole in memory.
+    /// Like [`Self::put_all`], for a tree or a list that consists of `parts`; the parts are never joined in memory.
     pub(crate) fn put_joined<'p>(
         &mut self,
         parts: impl Iterator<Item = &'p [u8]>,

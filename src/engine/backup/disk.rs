@@ -1,7 +1,7 @@
 //! Reads a block device that is named as a source. It is stored as a sparse file under that name.
 //!
 //! A device's times say nothing about its contents, so it is read whole every time, by several threads. The
-//! copy is of one moment only if nothing is written meanwhile and no file system keeps changes in memory.
+//! copy is consistent only if nothing is written meanwhile and no file system keeps changes in memory.
 //! Otherwise it is stored as it was read, and the snapshot says so.
 
 use std::os::unix::ffi::OsStrExt as _;
@@ -26,14 +26,14 @@ const PIECE_BYTES: usize = 4 << 20;
 const BLOCK_BYTES: usize = 64 << 10;
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
-const ADVICE: &str = "let the job take a snapshot of it, or freeze it; see `lifeboat man disks`";
+const ADVICE: &str = "configure the job to snapshot or freeze it; see `lifeboat man disks`";
 
 /// A device to read.
 #[derive(Debug)]
 pub(crate) struct DiskJob {
     /// The source, or the snapshot that stands in for it.
     pub path: PathBuf,
-    /// True if the job's `freeze` holds while it is read.
+    /// True if the job's `freeze` is in effect while it is read.
     pub is_frozen: bool,
 }
 
@@ -43,14 +43,14 @@ pub(crate) fn missing_device_fault(source: &Path) -> Option<String> {
     let is_of_devices = |path: &Path| path.starts_with("/dev") && !path.starts_with("/dev/shm");
     let shown = show_path(target.as_os_str().as_bytes());
     (is_of_devices(&target) || is_of_devices(source) && target.is_relative())
-        .then(|| format!("it is a link to the device {shown}, which is not there"))
+        .then(|| format!("it is a link to the device {shown}, which does not exist"))
 }
 
 /// Passes the contents of the device, without its holes, to `take` until that returns false.
 pub(crate) fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<FileRead> {
     let read_error = |why: &str| SysError::at("read", &job.path, io::Error::other(why.to_owned()));
     if !is_block_device(&job.path) {
-        return Err(read_error("it is not a block device, or no longer"));
+        return Err(read_error("it is not a block device, or is no longer one"));
     }
     let device = BlockDevice::open_direct(&job.path)?;
     let size = device.disk.size_bytes;
@@ -85,7 +85,7 @@ fn writable_use(device: &BlockDevice) -> SysResult<Option<String>> {
     for mount in mounts.iter().filter(|mount| mount.is_writable) {
         if !is_frozen_ext(device, mount)? {
             let point = show_path(mount.point.as_os_str().as_bytes());
-            return Ok(Some(format!("it is mounted for writing at {point}")));
+            return Ok(Some(format!("it is mounted read-write at {point}")));
         }
     }
     let is_hidden = mounts.is_empty() && device.disk.uses().is_empty() && !device.disk.is_free()?;
@@ -109,7 +109,7 @@ fn is_frozen_ext(device: &BlockDevice, mount: &MountEntry) -> SysResult<bool> {
     Ok(has(HAS_JOURNAL) && !has(NEEDS_RECOVERY))
 }
 
-/// Passes the whole device to `take`; returns false as soon as that does.
+/// Passes the whole device to `take`; returns false as soon as `take` does.
 fn read_in_order(device: &BlockDevice, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<bool> {
     let size = device.disk.size_bytes;
     let len_at = |offset: u64| (size - offset).min(PIECE_BYTES as u64) as usize;
@@ -143,7 +143,7 @@ fn read_in_order(device: &BlockDevice, take: &mut dyn FnMut(&[u8]) -> bool) -> S
     })
 }
 
-/// Takes long runs of zeros out of a stream.
+/// Turns long runs of zeros in a stream into holes.
 struct HoleDetector {
     found: Vec<(u64, u64)>,
     /// Minimum hole size, chosen so that all holes of the device fit into its entry. Shorter runs are stored, which

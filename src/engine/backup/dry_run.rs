@@ -64,7 +64,7 @@ pub(crate) fn dry_run(
         let old = old.as_mut().and_then(|old| old.seek(&found.listed.name));
         let mut listed = found.listed;
         if let Some(disk) = found.is_source.then(|| walk.disk(&below, listed.stat.kind)).flatten() {
-            // It counts as a file of its size. No record of a disk is ever trusted.
+            // A disk counts as a file of the same size. Its files cache entry is never trusted.
             match BlockDevice::open_direct(&disk) {
                 Ok(device) => (listed.stat.kind, listed.stat.size) = (FileKind::File, device.disk.size_bytes),
                 Err(error) => tracker.unreadable(&below, &error),

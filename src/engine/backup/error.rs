@@ -20,7 +20,7 @@ use crate::sys::lock::FileLockError;
 /// An error that ends the backup. Data that was already committed is not affected.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    #[error("{}; no snapshot was made, but the next backup uses what was stored", chain(source))]
+    #[error("{}; no snapshot was made, but the next backup reuses the data already stored", chain(source))]
     Pack { pack: PackName, source: StoreError },
     #[error(transparent)]
     Session(#[from] SessionError),
@@ -32,7 +32,7 @@ pub enum BackupError {
     Index(#[from] IndexError),
     #[error("a block cannot be compressed")]
     Compress(#[source] CompressError),
-    #[error("a pack cannot be sealed")]
+    #[error("a pack cannot be encrypted")]
     Crypto(#[source] CryptoError),
     #[error(transparent)]
     Chunker(#[from] ChunkerError),
@@ -47,7 +47,7 @@ pub enum BackupError {
     /// The program being backed up failed. Holds its name, how it failed, and its last messages.
     #[error("{0}; no snapshot was made, because an incomplete dump is worse than none")]
     Command(String),
-    #[error("{what}; no snapshot was made; to make one without it, set `required = false`")]
+    #[error("{what}; no snapshot was made; to back up without it, set `required = false`")]
     Attachment {
         /// Which attachment failed, and why.
         what: String,
@@ -58,7 +58,7 @@ pub enum BackupError {
     /// The stream is empty.
     #[error("{name} would be empty; no snapshot was made")]
     Empty { name: String },
-    #[error("{name} cannot be read to its end; no snapshot was made")]
+    #[error("{name} cannot be read completely; no snapshot was made")]
     Stream { name: String, source: std::io::Error },
     /// A local state file cannot be written.
     #[error("{path:?} cannot be used")]
@@ -66,10 +66,10 @@ pub enum BackupError {
     /// Another run of the job is active.
     #[error(transparent)]
     Lock(#[from] FileLockError),
-    #[error("interrupted; there is no snapshot, but the next backup uses what was stored")]
+    #[error("interrupted; no snapshot was made, but the next backup reuses the data already stored")]
     Interrupted,
     /// A worker thread panicked.
-    #[error("a worker thread ended unexpectedly; no snapshot was made")]
+    #[error("a worker thread exited unexpectedly; no snapshot was made")]
     Worker,
 }
 

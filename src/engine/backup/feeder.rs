@@ -48,7 +48,7 @@ pub(crate) struct StreamFeeder<'f, 'w> {
     builder: EntryBuilder,
     jobs: Sender<WorkerJob<'static>>,
     done: Receiver<WorkerResult>,
-    /// The number of files that were begun.
+    /// The number of files started so far.
     count: u64,
 }
 
@@ -109,7 +109,7 @@ impl StreamFeeder<'_, '_> {
         self.feed(shown, Some(stat), content)
     }
 
-    /// Like [`StreamFeeder::begin`], for contents that an earlier backup has stored as `ids`; `None` if any is gone.
+    /// Like [`StreamFeeder::begin`], for contents that an earlier backup has stored as `ids`; `None` if a chunk is missing.
     pub(crate) fn begin_known(
         &mut self,
         stat: &Stat,
@@ -124,7 +124,7 @@ impl StreamFeeder<'_, '_> {
         Ok(Some(slot))
     }
 
-    /// A file that the workers have finished; with `waits`, the next one.
+    /// Returns a file that the workers have finished, if any. With `waits`, blocks until there is one.
     pub(crate) fn next_finished(&self, waits: bool) -> Result<Option<(SlotId, Box<FileRead>)>, BackupError> {
         match if waits { Some(self.receive()?) } else { self.done.try_recv().ok() } {
             None => Ok(None),
@@ -134,7 +134,7 @@ impl StreamFeeder<'_, '_> {
         }
     }
 
-    /// The entry of a stored file, as yet without a name.
+    /// The entry of a stored file, with no name set yet.
     pub(crate) fn entry(&mut self, read: &FileRead) -> TreeEntry {
         self.builder.file(b"", read)
     }
@@ -265,7 +265,7 @@ fn synthetic_stat(now: Timestamp, size: u64) -> Stat {
     }
 }
 
-/// A hard link is a file of its own here: `pg_upgrade --link` leaves the other name in the old cluster.
+/// Hard links are stored as independent files, because `pg_upgrade --link` leaves the other link in the old cluster.
 fn live_read(stat: &Stat, size: u64) -> FileRead {
     FileRead {
         stat: Stat { nlink: 1, ..stat.clone() },

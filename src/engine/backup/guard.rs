@@ -11,7 +11,7 @@ pub trait QuiesceHook: Send {
     /// error means that the machine may still be frozen, and must reach the user.
     fn after(&mut self) -> Result<Option<String>, String>;
 
-    /// The inodes of the files that the paused writers have mapped for writing. Their times may show no change.
+    /// The inodes of the files that the paused writers have mapped for writing. Their timestamps may miss changes.
     fn mapped_inodes(&self) -> HashSet<u64> {
         HashSet::new()
     }

@@ -1,7 +1,7 @@
 //! A pack that several workers fill together, on its way to the store.
 //!
-//! A worker needs the open pack only to reserve a range for its frame. It encrypts and writes on its own, and whoever
-//! is the last to do so hands the finished pack on.
+//! A worker locks the open pack only to reserve a range for its frame. It then encrypts and writes independently, and
+//! the last worker to finish passes the pack to the uploader.
 
 use std::sync::{Arc, OnceLock};
 

@@ -30,7 +30,7 @@ pub(super) struct BackupPass<'p> {
     pub roots: &'p RootNode,
     /// The entry of `/.lifeboat`.
     pub attached: Option<&'p TreeEntry>,
-    /// What is known of the files from an earlier backup or pass.
+    /// The files cache of an earlier backup or pass.
     pub old: Option<&'p FilesCache>,
     /// True if all chunks in `old` are known to be stored.
     pub all_chunks_stored: bool,
@@ -44,7 +44,7 @@ impl BackupPass<'_> {
         copies: Option<StagedCopies<'_>>,
     ) -> Result<ChunkList, BackupError> {
         let Self { uploader, prepared, roots, .. } = *self;
-        // The buffers that are needed again are pooled. The others would stay behind in each worker's heap.
+        // Reusable buffers are pooled. Without this call, other large buffers would stay in each worker's heap.
         memory::return_large_buffers();
         let stopped = AtomicBool::new(false);
         let walk = SourceWalk::new(&prepared.filter, process::raise_open_files_limit())

@@ -59,7 +59,7 @@ impl<'k> PieceSplitter<'k> {
         Self { uploader, target_bytes, file, number: 0, data, ends: Vec::new() }
     }
 
-    /// Begins the file with chunks that are stored already.
+    /// Starts the file with chunks that are already stored.
     pub(crate) fn with_known(self, ids: &[ChunkId]) -> Self {
         self.file.progress.lock().unwrap_or_else(PoisonError::into_inner).ids.extend_from_slice(ids);
         self

@@ -1,6 +1,6 @@
 //! Saves files as of one point in time, with the shortest pause of their writers.
 //!
-//! The sources are first read while they are written to, and whatever goes wrong there is ignored. Then the writers
+//! The sources are first read while they are written to, and errors in that pass are ignored. Then the writers
 //! are paused for a last pass, which finds nearly everything unchanged. It only copies the rest (`staging`), so the
 //! pause depends neither on the store nor on how much has changed since the last backup.
 
@@ -26,7 +26,7 @@ use crate::sys::error::SysError;
 const SHORT_PASS: Duration = Duration::from_secs(10);
 const LIVE_PASSES_MAX: usize = 3;
 
-/// Shows the progress of a live pass. The last pass gives the warnings.
+/// Shows the progress of a live pass. Only the last pass reports warnings.
 struct ProgressOnly<'m>(&'m dyn Monitor);
 
 impl Monitor for ProgressOnly<'_> {
@@ -37,7 +37,7 @@ impl Monitor for ProgressOnly<'_> {
     }
 }
 
-/// Runs `pass` as described above; `scratch` is a directory that is its own. Calls `guard.after` if `before` has run.
+/// Runs `pass` as described above; `scratch` is a directory for its exclusive use. Calls `guard.after` if `before` has run.
 pub(super) fn run(
     pass: BackupPass<'_>,
     files_cache: &mut FilesCacheWriter,
@@ -100,7 +100,7 @@ fn read_live(
         let description =
             FilesCacheHeader { missing: earlier.missing.clone(), ..FilesCacheHeader::default() };
         known = files_cache.finish(&description).ok().and_then(|()| FilesCache::open(&path));
-        pass.context.monitor.event(MonitorEvent::Stage("reading what has changed"));
+        pass.context.monitor.event(MonitorEvent::Stage("reading changed files"));
         if known.is_none() || clock.elapsed().saturating_sub(begun) < SHORT_PASS {
             break;
         }

@@ -59,7 +59,7 @@ impl PreparedSources {
         self.roots.as_ref().map(RootNode::sources).unwrap_or_default()
     }
 
-    /// The rules, as the snapshot will have them.
+    /// The rules, as they will be stored in the snapshot.
     pub fn rules(&self) -> ExcludeRules {
         self.filter.snapshot_rules().unwrap_or_default()
     }
@@ -134,7 +134,7 @@ fn contentless_remark(path: &Path) -> Option<String> {
     let (word, path) = (quote::for_display(path), show_path(path.as_os_str().as_bytes()));
     let mut text = format!("{path} is {what}, and only its name is backed up, not its contents");
     if can_be_read {
-        text.push_str(&format!("; for that, run `lifeboat backup --stdin --stdin-name NAME < {word}`"));
+        text.push_str(&format!("; to back up its contents, run `lifeboat backup --stdin --stdin-name NAME < {word}`"));
     }
     Some(text)
 }
@@ -148,7 +148,7 @@ pub fn prepare(options: &BackupOptions) -> Result<PreparedSources, BackupError> 
     let mut requested = Vec::new();
     let (roots, names) = match &options.source {
         BackupSource::Paths(paths) if paths.is_empty() => {
-            return Err(BackupError::Usage("there is nothing to back up: name a path or a job".into()));
+            return Err(BackupError::Usage("there is nothing to back up: specify a path or a job".into()));
         }
         BackupSource::Paths(paths) => {
             found = resolve(paths)?;
@@ -169,7 +169,7 @@ pub fn prepare(options: &BackupOptions) -> Result<PreparedSources, BackupError> 
     };
     let remark = |path: &PathBuf| {
         let path = show(path);
-        format!("{path} is a link, and only the link is backed up; write {path}/ to back up its destination")
+        format!("{path} is a link, and only the link is backed up; write {path}/ to back up its target")
     };
     let contentless = found.paths.iter().filter_map(|path| contentless_remark(path));
     let absent =

@@ -56,7 +56,7 @@ pub(crate) struct FileRead {
     /// Bytes read, without holes.
     pub read_bytes: u64,
     pub chunks: ChunkList,
-    /// Every chunk of a streamed file, if the reader has asked for them with an empty list.
+    /// Every chunk of a streamed file, if the caller requested them by setting an empty list.
     pub all_ids: Option<Vec<ChunkId>>,
     /// The sector size, if a disk was read.
     pub sector_bytes: Option<u32>,
@@ -185,7 +185,7 @@ pub(crate) fn read_file(
     let is_journal = is_whole && ends.head.starts_with(JOURNAL_MAGIC);
     let (more, mut fault) = match beyond {
         Overrun::End(more) => (more, None),
-        Overrun::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
+        Overrun::Endless(more) => (more, Some(format!("it appears to be endless; only its first {more} bytes are backed up"))),
     };
     let size = stat.size + more;
     if (has_grown || is_mapped) && is_whole && !has_changed && fault.is_none() {
@@ -240,7 +240,7 @@ pub(crate) fn read_small_unchanged(
         return None;
     }
     let file = dir.open_file_child(name).ok()?;
-    // Asking for one byte more shows that the file ends where it says.
+    // Read one extra byte to verify that the file ends at its reported size.
     let len = read_append(&file, buffer, listed.size as usize + 1).ok()?;
     let stat = Stat::of_fd(&file).ok()?;
     if len as u64 != listed.size || stat != (Stat { atime: stat.atime, ..listed.clone() }) {

@@ -33,7 +33,7 @@ pub struct BackupReport {
     pub warning_count: u64,
     /// The first warnings.
     pub warnings: Vec<String>,
-    /// The first of those that make the backup partial.
+    /// The first warnings that make the backup partial.
     #[serde(skip)]
     pub first_faults: Vec<String>,
     /// Every pack that this or a later backup may rely on, for renewing their locks.

@@ -18,7 +18,7 @@ pub fn until_valid<E: From<BackupError>>(
         if is_restart {
             context
                 .monitor
-                .event(MonitorEvent::Warning("`lifeboat prune` has invalidated this backup; it starts over"));
+                .event(MonitorEvent::Warning("`lifeboat prune` has invalidated this backup; restarting it"));
         }
         match attempt() {
             Ok(backed_up) => backed_up.map(Ok),

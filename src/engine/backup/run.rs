@@ -164,7 +164,7 @@ fn finish(
         };
         if let Err(error) = files_cache.finish(&description) {
             let dir = repository.state_dir();
-            let why = format!("cannot keep the catalogue of files in {}: {error}", dir.display());
+            let why = format!("cannot write the files cache in {}: {error}", dir.display());
             repository.listener().unusable(LocalDir::State, &why);
         }
     }
@@ -390,7 +390,7 @@ impl BackupRun<'_> {
         // Do not warn if an unreachable replica may have the packs; its outage is reported at the end.
         if count > 0 && self.indexed.repository().client().unreachable_replicas().is_empty() {
             self.tracker.warn(&format!(
-                "{} missing or damaged; data that the sources still have is stored again; run `lifeboat \
+                "{} missing or damaged; data that is still in the sources is stored again; run `lifeboat \
                  check`",
                 format::counted(count as u64, "pack is", "packs are")
             ));
@@ -441,14 +441,14 @@ impl BackupRun<'_> {
     }
 }
 
-/// Warns if the walk has added no file to the statistics from `before` it. Sources may become empty, as a spool does.
+/// Warns if the walk added no files to the `before` statistics. Some sources, such as a spool, may really be empty.
 fn warn_of_no_files(tracker: &BackupTracker<'_>, before: &SnapshotStats, is_first: bool) {
     let amount = |of: &SnapshotStats| (of.files_new + of.files_changed + of.files_unmodified, of.total_bytes);
     let after = tracker.summary().statistics;
     if amount(&after) == amount(before) && (is_first || after.excluded > 0) {
         tracker.warn(match after.excluded {
-            0 => "the snapshot has no file of the sources: they are empty; is a disk not mounted?",
-            _ => "the snapshot has no file of the sources: all are excluded; --dry-run shows by which rule",
+            0 => "the snapshot has no files from the sources: they are empty; is a disk not mounted?",
+            _ => "the snapshot has no files from the sources: all are excluded; --dry-run shows the matching rules",
         });
     }
 }
@@ -458,7 +458,7 @@ fn warn_of_sources(tracker: &BackupTracker<'_>, prepared: &PreparedSources) {
     prepared.remarks.iter().for_each(|remark| tracker.warn(remark));
     prepared.faults.iter().for_each(|(path, what)| tracker.record_missing(path.as_os_str().as_bytes(), what));
     for (path, why) in &prepared.missing {
-        let what = format!("not in the snapshot of the file system: {why}; back it up in a separate job");
+        let what = format!("not in the file system snapshot: {why}; back it up in a separate job");
         tracker.record_missing(path.as_os_str().as_bytes(), &what);
     }
 }
@@ -502,7 +502,7 @@ pub fn dry_run(
 fn warn_of_damage(tracker: &BackupTracker<'_>, indexed: &IndexedRepository) {
     for damaged in indexed.index().damaged() {
         tracker.warn(&format!(
-            "segment {} of the index cannot be used ({}); run `lifeboat repair`",
+            "index segment {} cannot be used ({}); run `lifeboat repair`",
             damaged.name, damaged.error
         ));
     }

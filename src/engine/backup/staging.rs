@@ -27,7 +27,7 @@ const RESERVE_BYTES: u64 = 256 << 20;
 
 pub(crate) struct StagedCopies<'r> {
     path: PathBuf,
-    /// `None` if the directory cannot be made.
+    /// `None` if the directory cannot be created.
     folder: Option<Arc<WalkDir>>,
     /// The inodes of files that may have changed although their times have not.
     mapped: HashSet<u64>,
@@ -133,7 +133,7 @@ impl<'r> StagedCopies<'r> {
     }
 }
 
-/// Copies `size` bytes, and leaves the `holes` as holes. Fails if the file is not as long as it says.
+/// Copies `size` bytes, and leaves the `holes` as holes. Fails if the file differs from its reported size.
 fn copy_sparse(mut from: &File, mut to: &File, size: u64, holes: &[(u64, u64)]) -> io::Result<()> {
     let mut at = 0;
     for (hole, len) in holes.iter().copied().chain([(size, 0)]) {

@@ -19,7 +19,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), BackupError> {
         Ok(())
     } else {
         Err(BackupError::Usage(format!(
-            "{name:?} cannot be the name of a file; give a plain name such as `database.sql`"
+            "{name:?} is not a valid file name; specify a plain name such as `database.sql`"
         )))
     }
 }

@@ -15,7 +15,7 @@ use crate::sources::scanned::SourceDir;
 use crate::sys::dir::StatEntry;
 use crate::sys::error::{SysError, show_path};
 
-/// An alarm quotes this many faults.
+/// Maximum number of faults quoted in an alarm.
 const FAULTS_KEPT: usize = 10;
 
 pub(crate) struct BackupTracker<'a> {
@@ -111,7 +111,7 @@ impl<'a> BackupTracker<'a> {
             return self.fault(path, what);
         }
         self.state().torn.push(path.to_vec());
-        self.monitor.event(MonitorEvent::Detail(&format!("{}: {what}; its dump is whole", show_path(path))));
+        self.monitor.event(MonitorEvent::Detail(&format!("{}: {what}; its dump is complete", show_path(path))));
     }
 
     /// Records a fault for a missing source or mounted disk, so that restores can report it.
@@ -206,7 +206,7 @@ impl<'a> BackupTracker<'a> {
         self.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
     }
 
-    /// Counts a file's length as progress, unless it is streamed, which shows its own.
+    /// Counts a file's length as progress, unless it is streamed, in which case it reports its own progress.
     pub(crate) fn advance(&self, bytes: u64) {
         self.monitor.event(MonitorEvent::Advance { files: 0, bytes });
     }

@@ -12,7 +12,7 @@ use crate::repo::tree::{ChunkList, OmittedEntries, TreeEntry, TreeError, check_e
 use crate::sources::files_cache::{DirPayload, DirRecordBuilder, StatKey};
 use crate::sys::error::show_path;
 
-/// Entries of a directory after which the finished ones are encoded.
+/// Finished entries of a directory are encoded each time this many have been added.
 const ENCODE_EVERY: usize = 2048;
 
 /// State of one entry of a directory that is being backed up.
@@ -181,7 +181,7 @@ pub(crate) fn encode_tree(
     job.left_out.encode(&mut left_out).map_err(failed)?;
     if left_out.len() as u64 + tree_bytes > limits::TREE_MAX_BYTES {
         job.left_out = OmittedEntries { rules: job.left_out.rules, ..OmittedEntries::everything() };
-        faults.push((b"*".to_vec(), "left out: the directory is too large for a snapshot".into()));
+        faults.push((b"*".to_vec(), "skipped: the directory is too large for a snapshot".into()));
         let encoded = encode_tree(job, writer)?;
         return Ok(EncodedTree { faults, ..encoded });
     }
@@ -196,7 +196,7 @@ fn enforce_limits(slot: &mut EntrySlot<'_>) -> Option<String> {
     let EntryState::Fresh(entry) = &mut slot.state else { return None };
     if let Err(what) = check_entry(entry) {
         (slot.state, slot.trusted) = (EntryState::Skipped, false);
-        return Some(format!("left out: {what}"));
+        return Some(format!("skipped: {what}"));
     }
     // Base64 turns three bytes into four; names and the rest of a line are short in comparison.
     let bytes: usize =
@@ -205,7 +205,7 @@ fn enforce_limits(slot: &mut EntrySlot<'_>) -> Option<String> {
         return None;
     }
     entry.xattrs.clear();
-    entry.fault = Some("its attributes are left out: together they are too long".into());
+    entry.fault = Some("its extended attributes were skipped: their total size is too large".into());
     slot.trusted = false;
     entry.fault.clone()
 }

@@ -34,7 +34,7 @@ pub(crate) struct PackJournal<'a> {
     repository: &'a Repository,
     session: &'a WriteSession,
     dir: PathBuf,
-    /// The folder, locked for as long as the session lives; `None` if it cannot be made.
+    /// The folder, locked for as long as the session lives; `None` if it cannot be created.
     lock: OnceLock<Option<File>>,
 }
 
@@ -72,7 +72,7 @@ impl<'a> PackJournal<'a> {
 }
 
 impl Drop for PackJournal<'_> {
-    /// Removes the folder only if it is empty: after a failure, its packs may have arrived all the same.
+    /// Removes the folder only if it is empty: after a failure, its packs may still have reached the store.
     fn drop(&mut self) {
         if self.lock.get().is_some() {
             let _ = fs::remove_dir(&self.dir);

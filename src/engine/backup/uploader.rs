@@ -51,7 +51,7 @@ pub(crate) struct PackUploader<'a> {
     clock: &'a dyn Clock,
     chunker: Chunker,
     pub(super) level: i32,
-    /// The size of the next block of contents, which follows how well the last one shrank.
+    /// The target size of the next data block, based on the compression ratio of the last one.
     pub(super) block_bytes: AtomicUsize,
     claimed: SessionChunks,
     data: Mutex<Option<OpenPack>>,
@@ -116,7 +116,7 @@ impl<'a> PackUploader<'a> {
         self.repository.id_of(kind, plain)
     }
 
-    /// How much of a file's contents is best compressed together.
+    /// The current target size of a data block.
     pub(crate) fn block_bytes(&self) -> usize {
         self.block_bytes.load(Ordering::Relaxed)
     }
@@ -141,7 +141,7 @@ impl<'a> PackUploader<'a> {
         let mut open = self.pack(kind);
         let pack = match &mut *open {
             Some(pack) => pack,
-            // The other workers wait as well, which is what limits the packs in memory.
+            // This blocks the other workers too, which limits the number of packs in memory.
             None => {
                 self.wait_for_uploads(UPLOADS_MAX - 1)?;
                 open.insert(OpenPack::create(self.repository.repository(), kind)?)
@@ -293,7 +293,7 @@ impl<'a> PackUploader<'a> {
         let has_stored = !rows.packs.is_empty() || !self.session.segments().names.is_empty();
         match next {
             AfterUpload::FirstSnapshot => self.publish_as(rows, true),
-            // A snapshot that has stored nothing equals an earlier one, and is not worth a request.
+            // A snapshot that has stored nothing equals an earlier one, so the extra request is skipped.
             AfterUpload::Snapshot if has_stored => self.publish_as(rows, true),
             AfterUpload::Snapshot | AfterUpload::Nothing => self.publish(rows),
         }

@@ -81,7 +81,7 @@ pub(crate) fn piece_queue<'c>(threads: usize) -> (Sender<WorkerJob<'c>>, Receive
     bounded(threads.div_ceil(2))
 }
 
-/// The next job of any of `queues`; those that have ended are removed.
+/// The next job of any of `queues`; closed queues are removed.
 fn next_job<'c>(queues: &mut Vec<Receiver<WorkerJob<'c>>>) -> Option<WorkerJob<'c>> {
     while !queues.is_empty() {
         let mut select = Select::new();
@@ -263,7 +263,7 @@ struct LargeFileSink<'a> {
 }
 
 impl LargeFileSink<'_> {
-    /// Adds what was read elsewhere; returns whether to go on.
+    /// Appends data that was read elsewhere; returns whether to continue.
     fn push(&mut self, data: &[u8]) -> bool {
         self.pieces.push(data, self.emit);
         self.appended(data.len())

@@ -44,7 +44,7 @@ impl MemoryBudget {
         self.0
     }
 
-    /// Whether memory that is no longer needed must be given back at once.
+    /// Whether memory that is no longer needed must be returned to the system immediately.
     pub fn is_tight(self) -> bool {
         self.0 < 512 << 20
     }
@@ -59,12 +59,12 @@ impl MemoryBudget {
         self.share(4 * WORKER_BYTES, cpus).max(cpus.min(2))
     }
 
-    /// Whether all workers can have the tables that the highest levels of zstd ask for.
+    /// Whether all workers can have the tables that the highest zstd levels require.
     pub(crate) fn has_room_for_large_tables(self, cpus: usize) -> bool {
         self.share(2 * LARGE_WORKER_BYTES, cpus) >= self.workers(cpus)
     }
 
-    /// Chunks that wait to be put into blocks with their other versions.
+    /// Memory for chunks that are buffered until they can share a block with their other versions.
     pub(crate) fn regroup_bytes(self) -> usize {
         self.share(5, 128 << 20)
     }
@@ -74,12 +74,12 @@ impl MemoryBudget {
         self.share(12, limits::PACK_TARGET_BYTES)
     }
 
-    /// Chunks after which a writer publishes a segment, and can forget them.
+    /// Chunks after which a writer publishes a segment and drops them from memory.
     pub(crate) fn segment_chunks(self) -> usize {
         self.share(5 * UNPUBLISHED_CHUNK_BYTES, limits::SEGMENT_TARGET_CHUNKS)
     }
 
-    /// The same for a backup, which holds the rows several times. `prune` merges its segments later.
+    /// Like `segment_chunks`, for a backup, which keeps several copies of each row. `prune` merges its segments later.
     pub(crate) fn backup_segment_chunks(self) -> usize {
         self.segment_chunks().min(limits::SEGMENT_TARGET_CHUNKS / 8)
     }

@@ -68,7 +68,7 @@ pub(crate) fn release(buffer: Vec<u8>) {
     POOL.release(buffer);
 }
 
-/// Empties `buffer` and fills it up to the next page, with room for `bytes` more; returns its length.
+/// Empties `buffer` and pads it to the next page boundary, with room for `bytes` more; returns its length.
 ///
 /// Large allocations begin 16 bytes into a page. Some processors (AMD's Zen 3) copy several times slower if the
 /// destination's page offset is a few bytes above the source's, as in a copy from the page cache to such a buffer.

@@ -1,7 +1,7 @@
 //! The result of a check: passed, failed, or not checked.
 //!
 //! A missing tool, an empty selection or an earlier failure keeps a check from running. That is neither success nor
-//! damage, so there is no conversion to `bool`. Each subject has a record of its own, and one that fails hides no other.
+//! damage, so there is no conversion to `bool`. Each subject has its own record, so one failure does not hide other results.
 
 use std::fmt;
 
@@ -46,7 +46,7 @@ pub struct CheckRecord {
     pub subject: String,
     #[serde(flatten)]
     pub result: CheckResult,
-    /// True if the user asked for the check, or the manual promises it. The command is then partial without it.
+    /// True if the user asked for the check, or the manual promises it. If it cannot run, the result is partial.
     pub is_required: bool,
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Parses numbers with units, largest first (`90s`, `1h30m`, `7d`). The error says what was expected.
 pub fn parse(text: &str) -> Result<Duration, String> {
-    const EXPECTED: &str = "a duration is a number followed by s, m, h, d or w, such as 90s or 1h30m";
+    const EXPECTED: &str = "expected a duration: a number followed by s, m, h, d or w, such as 90s or 1h30m";
     let mut rest = text.trim();
     let mut seconds = 0u64;
     let mut last_unit = u64::MAX;

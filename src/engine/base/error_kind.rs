@@ -66,7 +66,7 @@ impl ErrorKind {
         }
     }
 
-    /// The word that stands for this kind in `--json` output.
+    /// The name of this kind in `--json` output.
     pub fn as_str(self) -> &'static str {
         match self {
             ErrorKind::Failed => "failed",
@@ -87,22 +87,22 @@ impl ErrorKind {
     /// One line for the manual's EXIT STATUS section.
     pub fn meaning(self) -> &'static str {
         match self {
-            ErrorKind::Failed => "failed; the message names what and why",
+            ErrorKind::Failed => "failed; the error message gives the cause",
             ErrorKind::Usage => "the command line or the configuration is wrong",
             ErrorKind::Partial => {
-                "partial: done, except for what is named, such as sources that could not be read"
+                "partial: done, except for the listed items, such as unreadable sources"
             }
             ErrorKind::Damage => "damage found in the repository",
             ErrorKind::Objective => "an objective was missed (RPO, RTO, drill overdue)",
             ErrorKind::Degraded => "degraded: done and safe, but a replica is down or behind",
             ErrorKind::NoRepository => "there is no repository at the given location",
-            ErrorKind::Busy => "busy: the same job is running already",
+            ErrorKind::Busy => "busy: the same job is already running",
             ErrorKind::Key => "wrong or missing key, or a key without the required role",
             ErrorKind::Waiting => "waiting for a person",
             ErrorKind::Deferred => {
-                "not now: on battery, on a metered network, or the repository is out of reach"
+                "not now: on battery, on a metered network, or the repository is unreachable"
             }
-            ErrorKind::Interrupted => "interrupted; what was stored is kept",
+            ErrorKind::Interrupted => "interrupted; data already stored is kept",
         }
     }
 }

@@ -49,27 +49,27 @@ pub(crate) use hex_id;
 /// Keyed BLAKE3 of a chunk's plaintext (32 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ChunkId(pub [u8; 32]);
-hex_id!(ChunkId, 32, "no chunk id (64 hexadecimal digits)");
+hex_id!(ChunkId, 32, "not a chunk id (64 hexadecimal digits)");
 
 /// The random name of a pack (16 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct PackName(pub [u8; 16]);
-hex_id!(PackName, 16, "no pack name (32 hexadecimal digits)");
+hex_id!(PackName, 16, "not a pack name (32 hexadecimal digits)");
 
 /// The random name of an index segment (16 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SegmentName(pub [u8; 16]);
-hex_id!(SegmentName, 16, "no segment name (32 hexadecimal digits)");
+hex_id!(SegmentName, 16, "not a segment name (32 hexadecimal digits)");
 
 /// The random name of a session, and of the snapshot it commits (16 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SnapshotId(pub [u8; 16]);
-hex_id!(SnapshotId, 16, "no snapshot id (32 hexadecimal digits)");
+hex_id!(SnapshotId, 16, "not a snapshot id (32 hexadecimal digits)");
 
 /// BLAKE3 of an object's stored bytes (32 bytes), used to link snapshots into a chain.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ObjectHash(pub [u8; 32]);
-hex_id!(ObjectHash, 32, "no object hash (64 hexadecimal digits)");
+hex_id!(ObjectHash, 32, "not an object hash (64 hexadecimal digits)");
 
 impl SnapshotId {
     /// The first eight digits, which is the form that users see and type.

@@ -15,7 +15,7 @@ pub(crate) const CHUNK_MAX_BYTES: usize = 8 << 20;
 pub(crate) const PACK_TARGET_BYTES: usize = 32 << 20;
 /// The largest pack a reader accepts.
 pub(crate) const PACK_MAX_BYTES: u64 = 1 << 30;
-/// The unit in which disks fail.
+/// The size of a disk sector, the smallest unit that can become unreadable.
 pub(crate) const SECTOR_BYTES: usize = 4096;
 pub(crate) const PACK_MAX_BLOCKS: usize = 1 << 20;
 pub(crate) const PACK_MAX_CHUNKS: usize = 1 << 24;

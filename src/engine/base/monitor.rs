@@ -12,7 +12,7 @@ pub enum MonitorEvent<'a> {
     Total { files: u64, bytes: u64 },
     /// Progress since the last such event.
     Advance { files: u64, bytes: u64 },
-    /// The run only waits for its uploads: the store has acknowledged `bytes` of `total_bytes`.
+    /// Only uploads remain: the store has acknowledged `bytes` of `total_bytes`.
     Uploaded { bytes: u64, total_bytes: u64 },
     /// The path or object key being worked on, lossy for display.
     Current(&'a str),

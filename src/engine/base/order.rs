@@ -8,7 +8,7 @@ pub fn topological_sort<'a, T, N: IntoIterator<Item = &'a str>>(
     id: impl Fn(&'a T) -> &'a str,
     needs: impl Fn(&'a T) -> N,
 ) -> Result<Vec<usize>, Vec<&'a str>> {
-    // Reversed, so that the first of several with one id counts.
+    // Reversed, so that the first item wins if an id is duplicated.
     let positions: HashMap<&str, usize> =
         items.iter().enumerate().rev().map(|(at, it)| (id(it), at)).collect();
     let position_of = |need: &str| positions.get(need).copied();

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// `address` with `***` for its password, which may contain anything.
+/// Replaces the password in `address` with `***`. The password may contain any character.
 pub fn redact(address: &str) -> String {
     let mut address = address.to_owned();
     if let Some(password) = find(&address) {
@@ -11,7 +11,7 @@ pub fn redact(address: &str) -> String {
     address
 }
 
-/// `text` without the passwords of the addresses in it.
+/// Redacts the password of every URL in `text`.
 pub fn redact_all(text: &str) -> String {
     text.split_inclusive(char::is_whitespace).map(redact).collect()
 }

@@ -43,7 +43,7 @@ fn parse_with(
     if let Ok(time) = DateTime::parse_from_rfc3339(text).or(printed) {
         return Ok(second(time.timestamp(), text.contains('.').then(|| time.timestamp_subsec_nanos())));
     }
-    let expected = || format!("a time is written {FORMS}");
+    let expected = || format!("expected a time such as {FORMS}");
     let now = DateTime::from_timestamp(now.seconds, 0).ok_or_else(expected)?.with_timezone(&Local);
     // `2026-12-01T06:00` is accepted as well.
     let words = match text.split_once('T') {
@@ -61,7 +61,7 @@ fn parse_with(
         _ => (&words[..], None),
     };
     let day = match time.filter(|_| day.is_empty()) {
-        // A time just ahead of this clock is still today's: another machine's clock may differ.
+        // A time slightly in the future still means today: another machine's clock may differ.
         Some((time, _)) if time - now.time() > TimeDelta::hours(1) => now.date_naive().pred_opt(),
         Some(_) => Some(now.date_naive()),
         None => day_of(day, now.date_naive()),
@@ -78,7 +78,7 @@ fn parse_with(
     }
 }
 
-/// True if `text` is written as a day or a time on one, even one that this time zone skips or repeats.
+/// True if `text` is a date, with or without a time, even if daylight saving time skips or repeats that time.
 pub(crate) fn has_day(text: &str) -> bool {
     // Any value will do for the current time.
     let parsed = parse(text, Timestamp { seconds: 1 << 31, nanos: 0 });
@@ -142,14 +142,14 @@ fn instants_in(zone: &impl TimeZone, time: NaiveDateTime) -> Vec<DateTime<FixedO
 
 fn resolve_earliest(time: NaiveDateTime) -> Result<i64, String> {
     seconds_in(&Local, time)
-        .ok_or_else(|| format!("{time} does not exist in this time zone: the clocks are set forward then"))
+        .ok_or_else(|| format!("{time} does not exist in this time zone: the clocks are set forward at that time"))
 }
 
 /// Like `local`, but rejects an ambiguous `time`.
 fn resolve_unique(time: NaiveDateTime) -> Result<i64, String> {
     match instants_in(&Local, time)[..] {
         [first, second] => Err(format!(
-            "{time} is ambiguous in this time zone, because the clocks are set back then: write {} or {}",
+            "{time} is ambiguous in this time zone, because the clocks are set back at that time: specify {} or {}",
             first.to_rfc3339(),
             second.to_rfc3339()
         )),

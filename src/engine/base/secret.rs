@@ -64,7 +64,7 @@ impl SecretText {
         &self.text
     }
 
-    /// The text without the blanks around it; `None` if it has none.
+    /// The text without surrounding whitespace; `None` if there is nothing to trim.
     pub fn trimmed(&self) -> Option<Self> {
         let trimmed = self.text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
         (trimmed.len() < self.text.len()).then(|| Self::new(trimmed.to_owned()))

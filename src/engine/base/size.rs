@@ -2,7 +2,7 @@
 
 /// Bytes: a number with an optional binary unit (`512`, `100M`, `1.5GiB`).
 pub fn parse(text: &str) -> Result<u64, String> {
-    const EXPECTED: &str = "a size is a number followed by K, M, G or T, such as 100M (units of 1024)";
+    const EXPECTED: &str = "expected a size: a number followed by K, M, G or T, such as 100M (units of 1024)";
     let text = text.trim();
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);

@@ -17,9 +17,9 @@ const BOM: &[u8] = "\u{feff}".as_bytes();
 pub enum EncodingError {
     #[error("line {line} is not UTF-8 text; save the file as UTF-8")]
     Line { line: usize },
-    #[error("it is damaged UTF-16; save the file as UTF-8 text")]
+    #[error("the text is invalid UTF-16; save the file as UTF-8 text")]
     Utf16,
-    #[error("it is UTF-32; save the file as UTF-8 text")]
+    #[error("UTF-32 is not supported; save the file as UTF-8 text")]
     Utf32,
 }
 

@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::base::error_kind::chain;
 
-/// The first cause of each consequence.
+/// Maps each consequence to the first error that caused it.
 static WARNINGS: Mutex<BTreeMap<&'static str, String>> = Mutex::new(BTreeMap::new());
 
 /// If `result` is an error, records it with its `consequence` for the user.

@@ -1,7 +1,7 @@
 //! Streams chosen entries of a directory as a tar or zip archive that is either complete or visibly truncated.
 //!
-//! `dump` fills what is lost with zeros, and has an exit status to say so. Whoever gets one of these archives
-//! sees nothing but the archive, so the first damage ends it, without the records that would complete it.
+//! `dump` replaces lost data with zeros and reports that in its exit status. The recipient of one of these archives
+//! gets no exit status, so the first damage aborts the archive, and its end-of-archive records are not written.
 
 pub(super) mod members;
 mod zip_writer;
@@ -28,7 +28,7 @@ use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 /// Maximum number of omissions listed by name; all are counted.
 const NAMED_MAX: usize = 100;
-pub const PARTIALLY_SAVED: &str = "this backup was not set up to save all of it";
+pub const PARTIALLY_SAVED: &str = "this backup was not configured to save all of it";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArchiveFormat {
@@ -43,11 +43,11 @@ pub struct ArchiveSelection {
     pub entries: Option<Vec<TreeEntry>>,
 }
 
-/// What an archive would lack although nothing is damaged.
+/// Entries that would be missing from an archive for reasons other than damage.
 #[derive(Debug, Default)]
 pub struct ArchiveOmissions {
     pub count: u64,
-    /// The first ones: a path, and what is wrong with it.
+    /// The first omissions, as (path, reason).
     pub named: Vec<(String, String)>,
 }
 
@@ -64,7 +64,7 @@ impl ArchiveOmissions {
         }
     }
 
-    /// Adds what the directory `path` of `snapshot` lacks, except for what was excluded by a rule.
+    /// Adds the entries that the backup omitted from the directory `path` of `snapshot`, unless a rule excluded them.
     pub fn add_left_out(
         &mut self,
         directory: &DirectoryReader<'_>,
@@ -111,12 +111,12 @@ impl ArchiveSelection {
                     snapshot,
                 )?;
             }
-            // A socket is of no use without its program, which makes it again.
+            // Omitting a socket loses nothing: its program recreates it.
             if format == ArchiveFormat::Zip
                 && !zip_writer::can_store(entry)
                 && entry.kind != EntryKind::Socket
             {
-                omissions.add(path, "a zip archive cannot hold it, but a tar archive can");
+                omissions.add(path, "zip cannot store this entry, but a tar archive can");
             }
             Ok(WalkControl::Descend)
         })?;

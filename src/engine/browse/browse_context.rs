@@ -32,15 +32,14 @@ impl BrowseContext<'_> {
         self.repository.read_tree(list).map_err(|source| read_error(path, source))
     }
 
-    /// `snapshots` in order. The packs of their roots, which have their other new trees too, are fetched ahead.
+    /// Iterates over `snapshots`, prefetching the packs of their root trees, which also contain their other new trees.
     pub(crate) fn with_roots_ahead<'s>(
         &self,
         snapshots: &'s [Snapshot],
     ) -> impl Iterator<Item = &'s Snapshot> {
         snapshots.chunks(ROOTS_AHEAD).flat_map(|some| {
             let roots = first_roots(some);
-            // A partial index has to look up their locations first. The read that needs a root reports what is wrong
-            // with it.
+            // A partial index must look up the roots' locations first. Errors are reported later, when a root is read.
             let locate = |id| self.repository.locate(ChunkKind::Meta, id).map(drop);
             let _ = roots.iter().take_while(|_| !self.interrupt.is_set()).try_for_each(locate);
             self.repository.fetch_trees_ahead(&roots);
@@ -76,7 +75,7 @@ pub fn root_of(snapshot: &Snapshot) -> Result<ChunkList, BrowseError> {
     snapshot.root.decode().ok_or_else(|| damaged().into())
 }
 
-/// The last chunk of the root of as many of `snapshots` as are fetched ahead together.
+/// The last chunk of each root tree in the first prefetch batch of `snapshots`.
 pub(super) fn first_roots(snapshots: &[Snapshot]) -> Vec<ChunkId> {
     snapshots.iter().take(ROOTS_AHEAD).filter_map(|one| one.root.decode()?.ids.pop()).collect()
 }

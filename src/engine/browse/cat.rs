@@ -57,7 +57,7 @@ pub fn warn_of_sqlite_log(
         if start.is_none_or(|start| is_log(&place, &start)) {
             let (shown, log) = (show(&path.to_bytes()), show(&place));
             let text = format!(
-                "{shown}: the newest changes of this database are in {log}; `lifeboat restore` brings back \
+                "{shown}: the newest changes of this database are in {log}; `lifeboat restore` restores \
                  both"
             );
             context.monitor.event(MonitorEvent::Warning(&text));

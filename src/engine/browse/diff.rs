@@ -78,7 +78,7 @@ pub struct DiffSummary {
 pub struct DiffOptions {
     /// Ignore entries with only metadata changes.
     pub contents_only: bool,
-    /// Report a directory that only one side has, but not what is in it.
+    /// Report a directory that only one side has, but not its contents.
     pub is_brief: bool,
 }
 
@@ -140,7 +140,7 @@ pub(super) fn find(
 type NewSideEntry = (TreeEntry, Option<LiveEntry>);
 type Children<T> = std::iter::Peekable<std::vec::IntoIter<T>>;
 
-/// What is in a directory of the new side.
+/// The contents of a directory of the new side.
 pub(super) enum NewSideDir {
     Tree(ChunkList),
     Live(Arc<ListingTicket>),
@@ -216,7 +216,7 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
         Ok(())
     }
 
-    /// The entries of both sides, perhaps without some that are the same.
+    /// The entries of both sides, possibly omitting some identical entries.
     fn read(
         &self,
         path: &[u8],
@@ -302,8 +302,8 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
         }
     }
 
-    /// True for a mount point that the backup left out. Not every snapshot's rules say that it stayed on one
-    /// file system, but its trees do.
+    /// True for a mount point that the backup skipped. Uses the trees, because not every snapshot's rules record that
+    /// the backup stayed on one file system.
     fn was_not_entered(&self, old: &TreeEntry, live: &LiveEntry) -> bool {
         let read = || self.context.repository.read_directory(&old.chunks);
         old.kind == EntryKind::Dir

@@ -28,7 +28,7 @@ use crate::sys::stat::Stat;
 /// What the live side of a comparison consists of.
 #[derive(Clone, Debug)]
 pub enum LiveScope {
-    /// What a backup would take, which is never one of Lifeboat's `own` directories.
+    /// The files that a backup would save. Lifeboat's `own` directories are always excluded.
     AsBackedUp { own: Vec<PathBuf> },
     /// Everything, and every file is read.
     Whole,
@@ -135,7 +135,7 @@ fn filter_of(
     Ok(filter.excluding_own(own).excluding_own([repository.cache_dir(), repository.state_dir()]))
 }
 
-/// The sources that are paths, sorted, with those that the backup could not reach.
+/// The sources that are paths, sorted, including those that the backup could not reach.
 fn sources_of(snapshot: &Snapshot) -> Vec<PathBuf> {
     let mut sources = [snapshot.source_paths(), snapshot.missing_paths()].concat();
     let is_attached = |source: &Path| snapshot.attachments.iter().any(|one| Path::new(&one.path) == source);
@@ -154,7 +154,7 @@ fn comparison_roots(asked: &Path, sources: &[PathBuf]) -> Vec<PathBuf> {
     if is_inside || below.is_empty() && asked != Path::new("/") { vec![asked.to_owned()] } else { below }
 }
 
-/// The ticket of `top` as a source, with the sources inside it.
+/// The listing ticket for the source `top`, including the sources nested in it.
 fn source_ticket(walk: &SourceWalk<'_>, top: &Path, sources: &[PathBuf]) -> Arc<ListingTicket> {
     let mut node = RootNode { is_source: true, ..RootNode::default() };
     let from = sources.partition_point(|source| source.as_path() < top);
@@ -164,7 +164,7 @@ fn source_ticket(walk: &SourceWalk<'_>, top: &Path, sources: &[PathBuf]) -> Arc<
     walk.start_at(bytes(top), node)
 }
 
-/// The ticket of `top` as a walk from `source` gets it, under the ignore files on the way.
+/// The listing ticket for `top` in a walk from `source`, with the ignore files between them applied.
 fn nested_ticket(
     walk: &SourceWalk<'_>,
     source: &Path,

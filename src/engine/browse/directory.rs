@@ -1,8 +1,8 @@
-//! Reads a directory by parts, so that a large one costs only what is needed of it.
+//! Reads a directory in parts, so that only the needed parts of a large directory are loaded.
 //!
-//! A tree is sorted lines, cut into chunks at any byte. Part `n` runs from behind the first line feed of chunk
-//! `n` to the next line feed in a later chunk; part 0 begins with the tree. So a name is found by bisection,
-//! and two trees have the same lines where the same chunks meet.
+//! A tree consists of sorted lines, split into chunks at arbitrary bytes. Part `n` runs from after the first line feed
+//! of chunk `n` to the next line feed in a later chunk; part 0 starts at the beginning. So a name is found by binary
+//! search, and two trees that share a pair of adjacent chunks have the same lines in that part.
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -19,7 +19,7 @@ use crate::repo::tree::{
 };
 use crate::sys::parallel;
 
-/// In a directory of up to this many chunks, all names are candidates for one that was mistyped.
+/// In a directory of up to this many chunks, every name is considered as a suggestion for a mistyped name.
 const SMALL_CHUNKS_MAX: usize = 8;
 
 /// Identifies a part by its chunk and the next.
@@ -27,7 +27,7 @@ const SMALL_CHUNKS_MAX: usize = 8;
 pub(crate) struct PartId([u8; 16]);
 
 impl PartId {
-    /// The same, but only in the directory `path`.
+    /// Makes this id specific to the directory `path`.
     pub(crate) fn in_directory(mut self, path: &[u8]) -> Self {
         blake3::Hasher::new().update(&self.0).update(path).finalize_xof().fill(&mut self.0);
         self
@@ -60,7 +60,7 @@ impl<'r> DirectoryReader<'r> {
             .find(|entry| entry.name == name))
     }
 
-    /// The entry `name`, or else entries that may have been meant.
+    /// The entry `name`, or similarly named candidates if it does not exist.
     pub(crate) fn find_or_neighbours(self, name: &[u8]) -> Result<Vec<TreeEntry>, BrowseError> {
         match self.find(name)? {
             Some(entry) => Ok(vec![entry]),
@@ -122,7 +122,7 @@ impl<'r> DirectoryReader<'r> {
         Ok(low)
     }
 
-    /// `part` is not the first.
+    /// The first name in `part`, which must not be part 0.
     fn first_name(&self, part: usize) -> Result<Option<Vec<u8>>, BrowseError> {
         let chunk = self.chunk(part)?;
         let mut text = chunk.slice(line_len(&chunk).unwrap_or(chunk.len())..);

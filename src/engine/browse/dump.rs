@@ -173,7 +173,7 @@ impl TarDumper<'_, '_> {
         let ArchiveMember { path, entry, link_to } = member;
         self.context.monitor.event(MonitorEvent::Current(&show(&path)));
         let Some(header) = member_header(&path, &entry, link_to.as_deref()) else {
-            let text = format!("{}: a socket, which a tar archive cannot hold, is left out", show(&path));
+            let text = format!("{}: socket skipped: tar archives cannot store sockets", show(&path));
             self.context.monitor.event(MonitorEvent::Warning(&text));
             self.report.sockets += 1;
             return Ok(());
@@ -203,7 +203,7 @@ impl TarDumper<'_, '_> {
             let path = show(&open.path);
             self.context
                 .monitor
-                .event(MonitorEvent::Warning(&format!("{path}: {why}; it is filled with zeros")));
+                .event(MonitorEvent::Warning(&format!("{path}: {why}; the missing data is filled with zeros")));
             self.report.damaged += 1;
             if self.report.damaged_files.len() < NAMED_MAX {
                 self.report.damaged_files.push((path, why));

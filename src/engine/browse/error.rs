@@ -31,7 +31,7 @@ pub enum BrowseError {
     #[error("{path} is not a directory")]
     NotDirectory { path: String },
     /// The chunks of a file do not add up to its length.
-    #[error("{path} should have {expected} bytes, but its chunks hold {actual}")]
+    #[error("{path} should have {expected} bytes, but its chunks contain {actual}")]
     Length {
         path: String,
         /// The length recorded in the file's entry.

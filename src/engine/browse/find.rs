@@ -66,9 +66,9 @@ struct FindMatcher<'a> {
     options: &'a FindOptions,
     names: GlobSet,
     paths: GlobSet,
-    /// The patterns as plain names or paths, where a glob would read them otherwise.
+    /// The patterns that contain glob metacharacters, for matching as literal names or paths.
     literals: Vec<Vec<u8>>,
-    /// The first pattern that is no valid glob. It is an error unless something is found.
+    /// The first pattern that is not a valid glob. It is an error unless something is found.
     invalid: Option<(String, globset::Error)>,
     has_patterns: bool,
 }
@@ -107,7 +107,7 @@ impl<'a> FindMatcher<'a> {
         Ok(Self { options, names: build(names)?, paths: build(paths)?, literals, invalid, has_patterns })
     }
 
-    /// Whether `path` ends with the whole names of one of the literals.
+    /// Whether the last components of `path` equal one of the literals.
     fn has_literal(&self, path: &[u8]) -> bool {
         self.literals.iter().any(|literal| {
             let Some(at) = path.len().checked_sub(literal.len()) else { return false };

@@ -1,4 +1,4 @@
-//! A small real repository in memory, for the tests of this floor: several hosts, packs, segments, chains.
+//! A small real repository in memory, for the tests of this layer: several hosts, packs, segments, chains.
 
 #![allow(dead_code)]
 
@@ -83,7 +83,7 @@ impl Spec {
             let fresh = || Node::Dir(entry(parent, EntryKind::Dir), Spec::default());
             match level.0.entry(parent.to_vec()).or_insert_with(fresh) {
                 Node::Dir(_, below) => level = below,
-                Node::Leaf(..) => panic!("{parent:?} is no directory"),
+                Node::Leaf(..) => panic!("{parent:?} is not a directory"),
             }
         }
         let mut entry = entry(name, kind);

@@ -1,4 +1,4 @@
-//! What makes a repository grow: the contents that snapshots were the first to have, by directory.
+//! Explains repository growth: the new data that snapshots added, by directory.
 //!
 //! A chunk counts once, for the oldest snapshot and the first path that has it. So a renamed or copied file
 //! adds nothing, and a large file adds only the parts that changed. That takes a walk over all earlier
@@ -36,7 +36,7 @@ pub struct GrowthReport {
     pub directories: BTreeMap<Vec<u8>, AddedData>,
     /// The bytes that each snapshot added, before compression.
     pub snapshots: HashMap<SnapshotId, u64>,
-    /// New chunks that the index lacks.
+    /// New chunks that are missing from the index.
     pub missing_chunks: u64,
     pub unreadable: UnreadableDirs,
 }

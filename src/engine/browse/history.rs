@@ -1,7 +1,7 @@
 //! The versions of one path: where its contents changed from one snapshot to the next.
 //!
-//! Each host has one sequence of versions, whichever jobs saved the path. A job that never had the path says nothing
-//! about it, so only one that had it can show that it is gone.
+//! Each host has one sequence of versions, regardless of which jobs saved the path. The path counts as deleted only if
+//! it is missing from a job that saved it before.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::OsStr;

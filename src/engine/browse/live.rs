@@ -34,7 +34,7 @@ pub(super) struct LiveTree<'a> {
     pub saved: Option<UnchangedFiles>,
 }
 
-/// Where an entry of the live tree is, and how the walk goes on there.
+/// The location of a live entry, and the walk's next action for it.
 pub(super) struct LiveEntry {
     pub dir: Arc<WalkDir>,
     pub stat: Stat,
@@ -43,7 +43,7 @@ pub(super) struct LiveEntry {
 
 impl LiveEntry {
     /// The entry at `place`, if there is one. A directory is listed through `ticket`; with `follows`, also
-    /// one behind a link.
+    /// a symlink to a directory.
     pub(crate) fn at(
         context: &BrowseContext<'_>,
         place: &Path,

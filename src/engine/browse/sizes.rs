@@ -9,7 +9,7 @@ use crate::browse::walk::{TreeVisitor, WalkControl, walk_below};
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::sys::parallel::lock;
 
-/// Each takes about 100 bytes.
+/// Maximum cached sizes; each takes about 100 bytes.
 const REMEMBERED_MAX: u64 = 100_000;
 
 pub struct DirectorySizes(Mutex<Lru<[u8; 16], u64>>);

@@ -38,7 +38,7 @@ const DEFAULT_MAX_BYTES: u64 = 192 << 10;
 
 /// Invalid chunking parameters.
 #[derive(Debug, thiserror::Error)]
-#[error("unusable chunker parameters: {0}")]
+#[error("invalid chunker parameters: {0}")]
 pub struct ChunkerError(&'static str);
 
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ impl Chunker {
     /// A chunker with `params`, seeded by 32 bytes derived from the dedup secret.
     pub fn new(params: &ChunkerParams, seed: &Secret32) -> Result<Self, ChunkerError> {
         if params.algorithm != ALGORITHM {
-            return Err(ChunkerError("this version does not know the algorithm"));
+            return Err(ChunkerError("this version does not support the algorithm"));
         }
         let (min, max) = (params.min_bytes, params.max_bytes);
         if min < 256 || max <= min || max > limits::CHUNK_MAX_BYTES as u64 {

@@ -44,13 +44,13 @@ const INCOMPRESSIBLE_RATIO: usize = 252;
 /// A frame that cannot be created or read.
 #[derive(Debug, thiserror::Error)]
 pub enum CompressError {
-    #[error("zstd cannot compress")]
+    #[error("zstd compression failed")]
     Compress(#[source] io::Error),
-    /// The frame is damaged, or asks for a larger window than is allowed.
+    /// The frame is damaged, or requires a larger window than is allowed.
     #[error("a zstd frame is damaged or out of bounds")]
     Decompress(#[source] io::Error),
     /// The decompressed length differs from the length in the pack's directory.
-    #[error("a zstd frame holds {actual} bytes and should hold {expected}")]
+    #[error("a zstd frame contains {actual} bytes, expected {expected}")]
     Length {
         /// Length according to the pack's directory.
         expected: usize,
@@ -139,7 +139,7 @@ impl Compressor {
         })
     }
 
-    /// A compressor for blocks whose repeats lie too far apart for samples to show them.
+    /// A compressor for blocks whose repeats are too far apart for samples to show them.
     pub(crate) fn for_versions() -> Result<Self, CompressError> {
         Ok(Self { takes_samples: false, ..Self::new(VERSIONS_LEVEL)? })
     }
@@ -323,7 +323,7 @@ pub(crate) fn decompress_stream(stream: &[u8], max_bytes: usize) -> Result<Vec<u
     Ok(plain)
 }
 
-/// Decompresses what another program wrote, with any window that `zstd --long` makes: up to 2 GiB of memory.
+/// Decompresses another program's output, with any window that `zstd --long` uses: up to 2 GiB of memory.
 pub(crate) fn foreign_decoder(input: impl io::BufRead) -> io::Result<impl io::Read> {
     let mut decoder = zstd::stream::read::Decoder::with_buffer(input)?;
     decoder.window_log_max(31)?;

@@ -34,7 +34,7 @@ pub fn dedup_commitment(dedup: &Secret32) -> [u8; 32] {
 pub fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     // Without randomness nothing can continue safely; getrandom fails only if the kernel lacks it.
-    SystemRandom::new().fill(&mut bytes).expect("the operating system gives randomness");
+    SystemRandom::new().fill(&mut bytes).expect("the operating system provides random bytes");
     bytes
 }
 

@@ -12,10 +12,10 @@ pub enum CryptoError {
     #[error("encrypted for another key, or its header is damaged")]
     NoMatchingKey,
     /// There was no identity to try.
-    #[error("no identity was given to open it with")]
+    #[error("no identity was provided for decryption")]
     NoIdentity,
     /// A piece of the payload failed authentication.
-    #[error("piece {piece} of the sealed payload is damaged")]
+    #[error("piece {piece} of the encrypted payload is damaged")]
     Piece {
         /// The zero-based index of the piece.
         piece: u64,
@@ -27,7 +27,7 @@ pub enum CryptoError {
         sealed_len: u64,
     },
     /// A range beyond the end was requested.
-    #[error("bytes {start}..{end} are not within a plaintext of {plaintext_len} bytes")]
+    #[error("bytes {start}..{end} are out of range for a plaintext of {plaintext_len} bytes")]
     Range {
         /// First requested byte.
         start: u64,
@@ -37,7 +37,7 @@ pub enum CryptoError {
         plaintext_len: u64,
     },
     /// The store returned more or fewer bytes than requested.
-    #[error("{actual} bytes were read where the pieces have {expected}")]
+    #[error("read {actual} bytes of encrypted data, expected {expected}")]
     PieceBytes {
         /// Total length of the requested pieces.
         expected: u64,
@@ -48,7 +48,7 @@ pub enum CryptoError {
     #[error("the signature does not match")]
     Signature,
     /// A string is not a valid recipient.
-    #[error("\"{text}\" is not a recipient: {reason}")]
+    #[error("\"{text}\" is not a valid recipient: {reason}")]
     Recipient {
         /// The input, which is not secret.
         text: String,
@@ -70,10 +70,10 @@ pub enum CryptoError {
         /// Why the passphrase cannot be used.
         reason: &'static str,
     },
-    #[error("an empty passphrase protects nothing; give one that is not empty")]
+    #[error("an empty passphrase is not allowed")]
     EmptyPassphrase,
     /// The work factor is not within the accepted range.
-    #[error("a passphrase work factor of {work_factor} is refused: it must be from 1 to {max}")]
+    #[error("invalid passphrase work factor {work_factor}: it must be from 1 to {max}")]
     WorkFactor {
         /// Base-2 logarithm of scrypt's N.
         work_factor: u8,

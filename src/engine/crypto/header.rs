@@ -27,7 +27,7 @@ pub(crate) fn write_x25519(recipient: &Recipient, out: &mut Vec<u8>) -> Result<P
     write_with_nonce(recipient, out, |_| random_bytes())
 }
 
-/// The same, with the nonce that `nonce_of` makes from the header, which is different each time.
+/// Like `write_x25519`, but `nonce_of` derives the nonce from the header, which is unique.
 pub(crate) fn write_with_nonce(
     recipient: &Recipient,
     out: &mut Vec<u8>,

@@ -67,7 +67,7 @@ impl IdentitySet {
     pub fn parse(contents: &[u8], name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
         let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
         if contents.len() as u64 > IDENTITY_FILE_MAX_BYTES {
-            return Err(refuse("it is too large"));
+            return Err(refuse("the file is too large"));
         }
         let unlocked = unlock_file(contents, name, prompts)?;
         let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
@@ -98,7 +98,7 @@ impl IdentitySet {
             }
         }
         if members.is_empty() {
-            return Err(CryptoError::Identity { name: name.into(), reason: "it is empty".into() });
+            return Err(CryptoError::Identity { name: name.into(), reason: "the file is empty".into() });
         }
         Ok(Self { members })
     }
@@ -264,12 +264,12 @@ fn open_identity_file(
 ) -> Result<Zeroizing<Vec<u8>>, CryptoError> {
     let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
     let locked = |reason| CryptoError::Locked { name: name.into(), reason };
-    let damaged = |_| refuse("it is a damaged age file");
+    let damaged = |_| refuse("the age file is damaged");
     let mut tries = PASSPHRASE_TRIES;
     let reader = loop {
         let decryptor = age::Decryptor::new(ArmoredReader::new(contents)).map_err(damaged)?;
         if !decryptor.is_scrypt() {
-            return Err(refuse("it is encrypted to a key; only a passphrase is supported here"));
+            return Err(refuse("the file is encrypted to a key; only passphrase encryption is supported here"));
         }
         let passphrase = prompts
             .passphrase(&format!("Passphrase of the identity file {name}"))
@@ -283,7 +283,7 @@ fn open_identity_file(
                 prompts.message("This passphrase is wrong; try again.");
             }
             Err(age::DecryptError::DecryptionFailed | age::DecryptError::NoMatchingKeys) => {
-                return Err(locked("the one given is wrong"));
+                return Err(locked("the passphrase is wrong"));
             }
             Err(other) => return Err(from_decrypt(other)),
         }
@@ -293,7 +293,7 @@ fn open_identity_file(
     reader
         .take(IDENTITY_FILE_MAX_BYTES)
         .read_to_end(&mut opened)
-        .map_err(|_| refuse("it is a damaged age file"))?;
+        .map_err(|_| refuse("the age file is damaged"))?;
     Ok(opened)
 }
 

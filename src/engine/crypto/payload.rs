@@ -75,7 +75,7 @@ impl PayloadKey {
         self.decrypt(layout, range, copy_of(sealed), 0, true)
     }
 
-    /// Like [`PayloadKey::open`], in the memory of `buffer`, which has the pieces from `start` on.
+    /// Like [`PayloadKey::open`], but decrypts in place; the pieces begin at offset `start` of `buffer`.
     pub(crate) fn open_in_place(
         &self,
         layout: PayloadLayout,

@@ -46,15 +46,15 @@ impl SlotRecipient {
             // The user gave a private key by mistake, so do not echo it.
             return Err(CryptoError::Recipient {
                 text: "(hidden)".into(),
-                reason: "that is a private key; give the public key".into(),
+                reason: "this is a private key; specify the public key".into(),
             });
         }
         if text.starts_with("ssh-") || text.starts_with("ecdsa-") || text.starts_with("sk-") {
             return text.parse().map(|key| Self::Ssh(Box::new(key))).map_err(|error| match error {
-                ParseRecipientKeyError::RsaModulusTooSmall => refuse("its RSA key is under 2048 bits"),
-                ParseRecipientKeyError::RsaModulusTooLarge => refuse("its RSA key is too large"),
+                ParseRecipientKeyError::RsaModulusTooSmall => refuse("the RSA key is shorter than 2048 bits"),
+                ParseRecipientKeyError::RsaModulusTooLarge => refuse("the RSA key is too large"),
                 ParseRecipientKeyError::Unsupported(_) | ParseRecipientKeyError::Ignore => {
-                    refuse("age knows ssh-ed25519 and ssh-rsa keys only")
+                    refuse("age supports only ssh-ed25519 and ssh-rsa keys")
                 }
                 _ => refuse("it is not an ssh public key"),
             });

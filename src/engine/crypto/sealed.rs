@@ -68,7 +68,7 @@ pub fn open(identities: &[Identity], sealed: &[u8]) -> Result<Vec<u8>, CryptoErr
     header.open_range(0..plaintext_len, sealed_len, &sealed[header.header_len..])
 }
 
-/// Like [`open`], in the object's own memory.
+/// Like [`open`], but decrypts in place.
 pub(crate) fn open_owned(identities: &[Identity], sealed: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
     let (header, sealed_len) = (open_header(identities, &sealed)?, sealed.len() as u64);
     header.open_in_place(0..header.plaintext_len(sealed_len)?, sealed_len, sealed, header.header_len)
@@ -113,7 +113,7 @@ impl SealedHeader {
         self.payload_key.open(layout(self.header_len, sealed_len)?, plain, pieces)
     }
 
-    /// Like [`SealedHeader::open_range`], in the memory of `buffer`, which has the pieces from `start` on.
+    /// Like [`SealedHeader::open_range`], but decrypts in place; the pieces begin at offset `start` of `buffer`.
     pub(crate) fn open_in_place(
         &self,
         plain: Range<u64>,

@@ -21,11 +21,11 @@ pub const SHARES_MAX: u8 = 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShareError {
-    #[error("this is not a share, or it was mistyped: compare it letter by letter")]
+    #[error("this is not a share, or it was mistyped: check each character")]
     Mistyped,
     #[error("these shares belong to different kits")]
     Mixed,
-    #[error("{needed} different shares are needed, and there are {given}")]
+    #[error("{needed} different shares are needed, but got only {given}")]
     TooFew { needed: u8, given: usize },
     #[error("these shares do not reconstruct the original key")]
     Wrong,

@@ -39,7 +39,7 @@ impl SshIdentity {
                 }
                 ssh::UnsupportedKey::EncryptedSsh(_) => "its cipher is not supported",
                 ssh::UnsupportedKey::Hardware(_) => "keys on ssh hardware tokens cannot decrypt",
-                ssh::UnsupportedKey::Type(_) => "age knows ssh-ed25519 and ssh-rsa keys only",
+                ssh::UnsupportedKey::Type(_) => "age supports only ssh-ed25519 and ssh-rsa keys",
             }));
         }
         let public = ssh::Recipient::try_from(key.clone())
@@ -82,7 +82,7 @@ impl SshIdentity {
         let key = encrypted
             .decrypt(secret_string(&passphrase))
             .map(ssh::Identity::from)
-            .map_err(|_| locked("the one given is wrong"))?;
+            .map_err(|_| locked("the passphrase is wrong"))?;
         *unlocked = Some(key.clone());
         Ok(key)
     }

@@ -1,4 +1,4 @@
-//! Seals an object while it is written, so that it is never whole in memory.
+//! Seals an object while it is written, so that the whole object is never held in memory.
 //!
 //! Several threads may feed one object. Only taking a [`PieceBatch`] needs the sealer: that assigns the numbers of its
 //! pieces, and so its offset. Batches can then be encrypted and written in any order.
@@ -25,7 +25,7 @@ pub(crate) struct StreamSealer {
 }
 
 /// Whole pieces of an object, not yet encrypted.
-#[must_use = "an object is complete only once all its portions are written"]
+#[must_use = "an object is complete only once all its batches are written"]
 pub(crate) struct PieceBatch<'a> {
     key: Arc<PayloadKey>,
     header: Vec<u8>,

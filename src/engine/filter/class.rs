@@ -69,7 +69,7 @@ impl CharClass {
 
     fn add_range(&mut self, low: char, high: char) -> Result<(), String> {
         if low > high {
-            return Err(format!("the range {low}-{high} runs backwards"));
+            return Err(format!("the range {low}-{high} is in reverse order"));
         }
         if (high as u32) - (low as u32) > WIDE_RANGE_MAX {
             return Err(format!("the range {low}-{high} is too wide"));
@@ -92,7 +92,7 @@ impl CharClass {
             "space" => |c| c.is_ascii_whitespace() || *c == 0x0b,
             "upper" => u8::is_ascii_uppercase,
             "xdigit" => u8::is_ascii_hexdigit,
-            _ => return Err(format!("there is no class [:{name}:]")),
+            _ => return Err(format!("unknown character class [:{name}:]")),
         };
         (0..128).filter(belongs).for_each(|c| self.ascii |= 1 << c);
         Ok(())
@@ -106,7 +106,7 @@ impl CharClass {
     fn into_glob(mut self, ignore_case: bool) -> Result<String, String> {
         if self.negated {
             if !self.non_ascii.is_empty() {
-                return Err("a negated class can only name ASCII characters".to_owned());
+                return Err("a negated class can only contain ASCII characters".to_owned());
             }
             self.ascii |= 1 << ('/' as u32);
             return Ok(format!("[!{}]", self.ascii_members()));

@@ -36,7 +36,7 @@ impl fmt::Display for PatternLint {
 /// Why `pattern` is unlikely to match anything.
 pub fn lint_pattern(pattern: &str) -> Option<&'static str> {
     if pattern.contains('\0') {
-        return Some("it has zero bytes, as when UTF-16 is appended to UTF-8; save the whole file as UTF-8");
+        return Some("it contains NUL bytes, as when UTF-16 is appended to UTF-8; save the whole file as UTF-8");
     }
     let mut chars = pattern.strip_prefix('!').unwrap_or(pattern).chars();
     // Characters that are escaped or in a class are intentional.
@@ -44,7 +44,7 @@ pub fn lint_pattern(pattern: &str) -> Option<&'static str> {
     while let Some(c) = chars.next() {
         match c {
             '\\' if chars.next().is_some_and(char::is_alphanumeric) => {
-                return Some("a backslash does not separate names; write /");
+                return Some("a backslash is not a path separator; use /");
             }
             '\\' => bare.push('x'),
             '[' if chars.clone().any(|c| c == ']') => bare.extend(chars.find(|c| *c == ']')),
@@ -54,20 +54,20 @@ pub fn lint_pattern(pattern: &str) -> Option<&'static str> {
     let has = |parts: &[&str]| parts.iter().any(|part| bare.contains(part));
     let is_quoted = |quote: char| bare.starts_with(quote) && bare[1..].trim_end_matches(',').ends_with(quote);
     Some(match () {
-        () if bare.split('/').any(|name| name == "." || name == "..") => "no path has `.` or `..` in it",
-        () if placeholder(&bare).is_some() => "`~` and variables are not replaced here; write out the path",
+        () if bare.split('/').any(|name| name == "." || name == "..") => "paths are matched without `.` or `..` components",
+        () if placeholder(&bare).is_some() => "`~` and variables are not expanded here; write the full path",
         () if bare.trim_end_matches('/').contains('/') && unknown_user(&bare).is_some() => {
-            "no user has the name after the `~`; write out the path"
+            "the user named after the `~` does not exist; write the full path"
         }
         () if has(&[" # ", "\t#", "  #"]) || bare.contains('*') && has(&[" #"]) => {
-            "a comment needs a line of its own"
+            "a comment must be on its own line"
         }
         () if is_quoted('"') || is_quoted('\'') => "the quotes are taken as part of the name",
         () if bare.split_once('{').is_some_and(|(_, rest)| rest.contains(',') && rest.contains('}')) => {
             "braces are not expanded; write one pattern for each choice"
         }
         () if has(&[", ", ",*", ";*", "; ", " *.", "|*", "\t", "\n"]) || bare.ends_with([',', ';']) => {
-            "it is taken as one name; write each pattern on its own"
+            "it is treated as a single name; specify each pattern separately"
         }
         () if bare != bare.trim_matches([' ', '\u{a0}']) => "the spaces around it are part of the name",
         () if bare.starts_with("- ") || bare.starts_with("+ ") => "`- ` and `+ ` are rsync's syntax",
@@ -89,7 +89,7 @@ pub(super) fn lint_rules(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Ve
             Some(PatternLint { pattern, origin, verdict, why: why.to_owned() })
         };
         if let Some(problem) = &rule.syntax_error {
-            let why = format!("it is taken as a plain name, because {problem}");
+            let why = format!("it is treated as a literal name, because {problem}");
             return found("has matched nothing", &why).filter(|_| !rule.has_matched());
         }
         let spellings = Vec::from_iter(spellings.iter().filter(|rule| !rule.is_literal));
@@ -99,14 +99,14 @@ pub(super) fn lint_rules(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Ve
         }
         let is_line = rule.origin.line.is_some();
         if rule.trimmed().is_some() {
-            let why = "remove them, or put a backslash before them if they belong to the name";
-            return found("also leaves out what matches without the blanks around it", why);
+            let why = "remove the whitespace, or escape it with a backslash if it is part of the name";
+            return found("also excludes paths that match without the whitespace around it", why);
         }
         if rule.has_matched() || is_line && is_blank_or_comment(&rule.text) {
             return None;
         }
         if is_line && trim(&rule.text).len() < rule.text.len() {
-            return found("will hardly match", "the blanks around it are part of the name; remove them");
+            return found("is unlikely to match", "the whitespace around it is part of the name; remove it");
         }
         let is_outside = || {
             let is_own = rule.origin.line.is_none() && is_new && !sources.is_empty();
@@ -114,9 +114,9 @@ pub(super) fn lint_rules(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Ve
         };
         let why = spellings.iter().map(|rule| lint_pattern(&rule.spelling)).min()?;
         let outside =
-            "a leading slash means the top of the file system, and this lies in none of the sources";
+            "a leading slash means the root of the file system, and this path is outside all sources";
         let why = why.or_else(|| is_outside().then_some(outside))?;
-        found("will hardly match", why)
+        found("is unlikely to match", why)
     };
     set.rules.chunk_by(|one, other| one.text == other.text).filter_map(lint).take(LINTS_MAX).collect()
 }

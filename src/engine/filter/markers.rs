@@ -71,7 +71,7 @@ fn begins_with(dir: &DirHandle, listed: &StatEntry, header: &[u8], warnings: &mu
         Ok(start) => start == header,
         Err(error) if error.is_not_found() => false,
         Err(error) => {
-            warnings.push(format!("{error}: {}; the directory is taken as unmarked", error.source));
+            warnings.push(format!("{error}: {}; the marker file is ignored", error.source));
             false
         }
     }

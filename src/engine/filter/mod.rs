@@ -1,9 +1,9 @@
-//! Decides what a backup leaves out, and why.
+//! Decides what a backup excludes, and why.
 //!
 //! All patterns form one list, in which the last match decides: first those of the job, then the
 //! case-insensitive ones, then those of exclude files, then each `.lifeboatignore` from the source
 //! downwards. As in git, nothing inside an excluded directory can be included again, because the walk does
-//! not enter it; exclude `dir/*` instead of `dir` to keep that possible. The rules apply to what lies in a
+//! not enter it; exclude `dir/*` instead of `dir` to keep that possible. The rules apply to the contents of a
 //! source, never to the source itself, and to each source as if it were the only one.
 //!
 //! Without rules, a decision costs one branch. If an attribute or marker file cannot be read, the file is included.
@@ -244,7 +244,7 @@ impl DirFilter {
     fn with_layer(self, path: &[u8], rules: RuleSet, warnings: &mut Vec<String>) -> Self {
         if self.layers.as_ref().is_some_and(|layers| layers.depth >= LAYERS_MAX) {
             warnings.push(format!(
-                "the rules in {} are ignored: there are already rules on {LAYERS_MAX} levels",
+                "the rules in {} are ignored: the limit of {LAYERS_MAX} nested rule sets is reached",
                 show_path(path)
             ));
             return self;

@@ -26,7 +26,7 @@ pub(super) fn why_ineffective(
     let (earlier, later) = set.rules.split_at(index);
     let is_exclusion = |rule: &&FilterRule| !rule.text.starts_with('!');
     if !earlier.iter().any(|rule| is_exclusion(&rule)) {
-        let why = "the last match decides, so write it after the pattern that it is an exception to";
+        let why = "the last match wins, so put it after the pattern that it overrides";
         return later.iter().find(is_exclusion).map(|_| ("has no effect", why.to_owned()));
     }
     let excluding = |directory: &Path, source: &Path| {
@@ -46,8 +46,8 @@ pub(super) fn why_ineffective(
         candidates.find_map(blocking_exclusion).filter(|_| !exception.has_matched())
     {
         let why = format!(
-            "`{exclusion}` leaves out the directory {directory} with all that is in it; exclude `DIRECTORY/*` instead, and \
-             add an exception for each directory on the way"
+            "`{exclusion}` excludes the directory {directory} and all its contents; exclude `DIRECTORY/*` instead, and \
+             add an exception for each parent directory"
         );
         return Some(("cannot match", why));
     }
@@ -58,7 +58,7 @@ pub(super) fn why_ineffective(
     };
     if let Some(exclusion) = sources.iter().find_map(emptied) {
         let why = format!(
-            "`{exclusion}` also leaves out all that is in it; add the same exception with `/**` at its end"
+            "`{exclusion}` also excludes the directory's contents; add the same exception with `/**` appended"
         );
         return Some(("keeps only an empty directory", why));
     }
@@ -72,14 +72,14 @@ pub(super) fn why_ineffective(
     let of_all = sources.iter().find_map(|source| excluding(&source.join(ANY_DIRECTORY), source));
     if let Some(exclusion) = of_all.filter(|_| !keeps_directories) {
         let why = format!(
-            "`{exclusion}` leaves out every directory with all that is in it; add `!*/` to look into them"
+            "`{exclusion}` excludes every directory and all its contents; add `!*/` to descend into directories"
         );
         return Some(("cannot match in any directory", why));
     }
     // Matches are only known after a walk. An exclude file may be shared with jobs that have such files.
     let is_after_walk = earlier.iter().filter(is_exclusion).any(FilterRule::has_matched);
     let is_idle = is_new && is_after_walk && !exception.has_matched() && exception.origin.line.is_none();
-    let why = "there is no such file, or it lies in an excluded directory, into which no exception reaches";
+    let why = "there is no such file, or it is in an excluded directory, where exceptions do not apply";
     is_idle.then(|| ("has matched nothing", why.to_owned()))
 }
 
@@ -128,14 +128,14 @@ mod tests {
             (
                 &["/data/web/", "!/data/web/Default/Bookmarks"],
                 &[],
-                "`/data/web/` leaves out the directory /data/web ",
+                "`/data/web/` excludes the directory /data/web ",
             ),
-            (&["cache", "!cache/keep/*.txt"], &[], "`cache` leaves out the directory /data/cache "),
+            (&["cache", "!cache/keep/*.txt"], &[], "`cache` excludes the directory /data/cache "),
             (&["/data/*", "!/data/a/b"], &[], "the directory /data/a "),
             (&["*", "!*.jpg"], &[], "add `!*/`"),
             (&["*", "!*.jpg"], &["data/top.jpg"], "add `!*/`"),
             (&["/data/docker/**", "!/data/docker/volumes/"], &[], "keeps only an empty directory"),
-            (&["!*.jpg", "*"], &[], "write it after"),
+            (&["!*.jpg", "*"], &[], "put it after"),
             (&["web", "!Bookmarks"], &["data/web"], "has matched nothing"),
         ];
         for (patterns, files, expected) in cases {

@@ -16,7 +16,7 @@ use crate::sys::home::HomeDir;
 const FILE_MAX_BYTES: u64 = 16 << 20;
 /// Maximum number of patterns in one backup; each takes a few KiB of memory.
 const PATTERNS_MAX: usize = 250_000;
-/// Limits for the patterns among them that need a regular expression, which takes many times as much.
+/// Limits for patterns that need a regular expression, which takes far more memory.
 const WILDCARDS_MAX: usize = 10_000;
 const WILDCARDS_MAX_BYTES: usize = 512 << 10;
 
@@ -100,7 +100,7 @@ pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<FilterRule>, Fi
         let place: Arc<str> = show_path(path.as_os_str().as_bytes()).into();
         let room = (PATTERNS_MAX + 1).saturating_sub(written.len());
         for (line, text) in pattern::lines(contents.as_bytes()).take(room) {
-            // Nothing is lost here: valid UTF-8 is split between characters.
+            // Lossless: the input is valid UTF-8 and is split at character boundaries.
             let text = String::from_utf8_lossy(text).into_owned();
             written.push((text, PatternOrigin { source: place.clone(), line: Some(line) }, false));
         }
@@ -122,7 +122,7 @@ fn check_limits(written: &[RawPattern]) -> Result<(), FilterError> {
         return Ok(());
     }
     let problem = format!(
-        "the limit is {PATTERNS_MAX} patterns, of which {WILDCARDS_MAX} ({} KiB in all) may have wildcards",
+        "the limit is {PATTERNS_MAX} patterns, of which {WILDCARDS_MAX} ({} KiB in total) may have wildcards",
         WILDCARDS_MAX_BYTES >> 10
     );
     Err(FilterError::TooMany { problem })

@@ -56,7 +56,7 @@ pub(super) struct FilterRule {
     pub exact: Option<Vec<u8>>,
     /// True if the rule takes `text` as a plain name.
     pub is_literal: bool,
-    /// Why `text` can only be a plain name, if it is no valid glob.
+    /// Why `text` can only be a plain name, if it is not a valid glob.
     pub syntax_error: Option<Box<str>>,
 }
 
@@ -79,7 +79,7 @@ impl FilterRule {
         }
         let body = rest.trim_start_matches('/');
         if body.is_empty() {
-            return Err("it names nothing".to_owned());
+            return Err("it contains no name".to_owned());
         }
         let mut glob = String::with_capacity(body.len() + 8);
         if !rest.starts_with('/') && body != "**" && !body.starts_with("**/") {
@@ -148,8 +148,8 @@ impl FilterRule {
         Ok(Self { text: self.text.clone(), matched: Arc::clone(&self.matched), ..other })
     }
 
-    /// For a line of a file with blanks around it, the pattern without them, which applies as well. An
-    /// exception has none: it would put files into the backup that the line as it stands keeps out.
+    /// For a line with surrounding whitespace, the trimmed pattern, which also applies. Negated patterns are not
+    /// trimmed, because that would include files which the literal line excludes.
     pub(crate) fn trimmed(&self) -> Option<&str> {
         let bare = trim(&self.text);
         let is_padded = self.origin.line.is_some() && bare.len() < self.text.len();
@@ -191,7 +191,7 @@ fn translate(pattern: &str, ignore_case: bool, glob: &mut String) -> Result<(), 
             },
             '\\' => match chars.next() {
                 Some(escaped) => push_literal(escaped, ignore_case, glob),
-                None => return Err("it ends in a lone backslash".to_owned()),
+                None => return Err("it ends with an unescaped backslash".to_owned()),
             },
             c => push_literal(c, ignore_case, glob),
         }
@@ -215,7 +215,7 @@ fn push_literal(c: char, ignore_case: bool, glob: &mut String) {
 }
 
 /// Yields the patterns of a decoded file with line numbers, as git reads them: without comments, empty lines
-/// and trailing spaces. Other blanks may be part of a name; see [`FilterRule::trimmed`].
+/// and trailing spaces. Other whitespace may be part of a name; see [`FilterRule::trimmed`].
 pub(super) fn lines(contents: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let lines = contents.strip_suffix(b"\r").unwrap_or(contents).split(|byte| *byte == b'\n').zip(1..);
     lines.filter_map(|(line, number)| {
@@ -240,12 +240,12 @@ pub(super) fn is_blank_or_comment(line: &str) -> bool {
     trim(line).chars().next().is_none_or(|first| first == '#')
 }
 
-/// `line` without the blanks around it. A CR that ends no line stays, as in `Icon\r`.
+/// `line` without surrounding whitespace. A CR that is not part of a line ending is kept, as in `Icon\r`.
 pub(super) fn trim(line: &str) -> &str {
     trim_end(line.trim_start_matches(is_blank), |c| is_blank(c) && c != '\r')
 }
 
-/// A blank after a backslash belongs to the pattern.
+/// Whitespace after a backslash is part of the pattern.
 fn trim_end(line: &str, is_padding: fn(char) -> bool) -> &str {
     let kept = line.trim_end_matches(is_padding);
     let backslashes = kept.len() - kept.trim_end_matches('\\').len();

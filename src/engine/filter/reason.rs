@@ -67,12 +67,12 @@ impl fmt::Display for ExcludeReason {
                 write!(f, "matches {} ({origin})", show_path(pattern.as_bytes()))
             }
             ExcludeReason::CacheDir => f.write_str("a cache directory (CACHEDIR.TAG)"),
-            ExcludeReason::MarkerFile(name) => write!(f, "holds {}", show_path(name.as_bytes())),
+            ExcludeReason::MarkerFile(name) => write!(f, "contains {}", show_path(name.as_bytes())),
             ExcludeReason::LargerThan(bytes) => write!(f, "larger than {bytes} bytes"),
             ExcludeReason::NoDump => f.write_str("flagged nodump"),
             ExcludeReason::Xattr(name) => write!(f, "has the attribute {}", show_path(name.as_bytes())),
             ExcludeReason::OtherFileSystem => f.write_str("on another file system"),
-            ExcludeReason::PseudoFileSystem => f.write_str("a file system of the kernel"),
+            ExcludeReason::PseudoFileSystem => f.write_str("a kernel pseudo file system"),
             ExcludeReason::Swap => f.write_str("an active swap file"),
             ExcludeReason::OwnData => {
                 f.write_str("lifeboat's own data: the repository, a mount of it, its cache or its state")
@@ -83,7 +83,7 @@ impl fmt::Display for ExcludeReason {
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum FilterError {
-    #[error("the pattern `{}` ({origin}) is wrong: {problem}", show_path(.pattern.as_bytes()))]
+    #[error("the pattern `{}` ({origin}) is invalid: {problem}", show_path(.pattern.as_bytes()))]
     Pattern {
         /// As the user wrote it.
         pattern: String,
@@ -98,14 +98,14 @@ pub enum FilterError {
         problem: String,
     },
     /// The value of `exclude-if-present` is not a valid file name.
-    #[error("exclude-if-present `{}`: {problem}; give NAME or NAME:HEADER", show_path(.mark.as_bytes()))]
+    #[error("exclude-if-present `{}`: {problem}; specify NAME or NAME:HEADER", show_path(.mark.as_bytes()))]
     Mark {
         /// As the user wrote it.
         mark: String,
         problem: String,
     },
     /// Not the name of an extended attribute.
-    #[error("`{}` cannot name an extended attribute; they look like user.NAME", show_path(.name.as_bytes()))]
+    #[error("`{}` is not a valid extended attribute name, such as user.NAME", show_path(.name.as_bytes()))]
     Xattr {
         /// As the user wrote it.
         name: String,

@@ -62,7 +62,7 @@ impl ExcludeRules {
         self.one_file_system
     }
 
-    /// True if a pattern leaves out the directory `path` of the source `source`, or all that it holds.
+    /// True if a pattern excludes the directory `path` of the source `source`, or all its contents.
     pub fn excludes_directory(&self, path: &Path, source: &Path) -> bool {
         let Ok(rules) = self.compile().map(|filter| filter.for_snapshot()) else { return false };
         let evaluate = |path: &Path| rules.evaluate_path(path.as_os_str().as_bytes(), None);

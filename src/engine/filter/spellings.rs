@@ -10,7 +10,7 @@ use crate::sys::error::is_printable;
 use crate::sys::exact_path::{bytes_of, unescape};
 use crate::sys::home::HomeDir;
 
-/// `pattern` with a leading `~/` or `$HOME/` written out; `None` if it has neither.
+/// `pattern` with a leading `~/` or `$HOME/` expanded; `None` if it has neither.
 ///
 /// A name on its own is left alone: `~` is the pattern for files that were given this name by mistake.
 pub fn expand_home(pattern: &str, home: &HomeDir) -> Option<String> {
@@ -57,8 +57,8 @@ fn unescaped(text: &str, has_double_backslashes: bool) -> Vec<u8> {
     name
 }
 
-/// The bytes and the length of the escape with which `text`, after a backslash, begins. A printable character is never
-/// escaped, so the `\x2d` in the name of a systemd unit stays.
+/// Decodes the escape sequence at the start of `text`, which follows a backslash; returns its bytes and its length.
+/// A printable character is never escaped, so the `\x2d` in the name of a systemd unit stays.
 fn escape_in(text: &str) -> Option<(Vec<u8>, usize)> {
     let number = |digits: &str| {
         digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| u32::from_str_radix(digits, 16).ok())?

@@ -219,13 +219,13 @@ fn ignoring_case_is_for_iexclude_alone_and_goes_beyond_ascii() {
 #[test]
 fn wrong_patterns_are_refused_by_name_and_place() {
     for (pattern, problem) in [
-        ("", "names nothing"),
-        ("!", "names nothing"),
-        ("/", "names nothing"),
-        ("!//", "names nothing"),
-        ("*\\", "lone backslash"),
-        ("*[\\", "lone backslash"),
-        ("*[z-a]", "backwards"),
+        ("", "contains no name"),
+        ("!", "contains no name"),
+        ("/", "contains no name"),
+        ("!//", "contains no name"),
+        ("*\\", "unescaped backslash"),
+        ("*[\\", "unescaped backslash"),
+        ("*[z-a]", "reverse order"),
         ("*[[:wide:]]", "[:wide:]"),
         ("*[!ä]", "ASCII"),
         ("*[/]", "matches nothing"),

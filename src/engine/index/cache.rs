@@ -56,7 +56,7 @@ impl Index {
         Ok(index)
     }
 
-    /// Like [`Self::open`], but has only those of the `listed` segments that are in the cache.
+    /// Like [`Self::open`], but loads only the `listed` segments that are already cached.
     pub(crate) fn open_cached(
         segments: SegmentReader,
         listed: &SegmentListing,
@@ -80,7 +80,7 @@ impl Index {
         index
     }
 
-    /// Adds those of the `listed` segments that are wanted.
+    /// Adds the wanted segments among `listed`.
     pub(crate) fn load(
         &self,
         listed: &SegmentListing,
@@ -245,7 +245,7 @@ impl Index {
         if self.was_broken.swap(true, Ordering::Relaxed) {
             self.fall_back_to_memory(&error);
         } else {
-            self.listener.warn(&format!("{error}: {}; it is read again from the repository", error.source));
+            self.listener.warn(&format!("{error}: {}; reloading it from the repository", error.source));
         }
         self.fetch(listed, &|_| true, Some(broken))?;
         self.replace(std::slice::from_ref(broken), None);

@@ -26,7 +26,7 @@ const LISTINGS_MAX: usize = 5;
 
 /// The overhead of one concurrent request, as the number of bytes that could be fetched in the same time.
 const REQUEST_BYTES: u64 = 32 << 10;
-/// An index that costs less is fetched whole, and has no lookup table.
+/// An index with a lower fetch cost is fetched completely, and has no lookup table.
 const LARGE_BYTES: u64 = 4 << 20;
 /// Above this size, large buffers are returned to the system, or each thread's heap would retain a segment's buffers.
 const HUGE_BYTES: u64 = 128 << 20;
@@ -38,7 +38,7 @@ pub(crate) struct ListedSegment {
 }
 
 impl ListedSegment {
-    /// What fetching it costs.
+    /// The cost of fetching the segment, in bytes, including the request overhead.
     pub(crate) fn cost_bytes(&self) -> u64 {
         self.bytes.min(limits::SEGMENT_MAX_BYTES) + REQUEST_BYTES
     }
@@ -46,7 +46,7 @@ impl ListedSegment {
 
 pub(crate) type SegmentListing = HashMap<SegmentName, ListedSegment>;
 
-/// What fetching all of the index costs.
+/// The cost of fetching the whole index, in bytes.
 pub(crate) fn cost_bytes(listed: &SegmentListing) -> u64 {
     listed.values().map(ListedSegment::cost_bytes).sum()
 }

@@ -29,7 +29,7 @@ const PART_PAGES: usize = 128;
 /// A pack's row, and the name of its segment.
 const PACK_BYTES: usize = PACK_ROW_BYTES + 16;
 const PAGE_PACKS: usize = PAGE_BYTES / PACK_BYTES;
-/// A chunk's entry has 64 bits: the beginning of its id, and then these for the number of its pack.
+/// A chunk's entry has 64 bits: a prefix of its id, then this many bits for its pack number.
 const PACK_BITS: u32 = 24;
 /// Maximum number of packs listed for one chunk. Each host may have its own copy of it.
 const LOCATIONS_MAX: usize = 4;
@@ -43,7 +43,7 @@ struct LookupHead {
     /// The segments that the table was made from.
     segments: HashSet<SegmentName>,
     packs: u32,
-    /// For each page of chunks, the beginning of its first id.
+    /// For each page of chunks, the prefix of its first id.
     firsts: Vec<u64>,
 }
 

@@ -178,7 +178,7 @@ impl ChunkRow {
 }
 
 impl ChunkLocation {
-    /// Where the compressed frame of the chunk's block lies in the plaintext of its pack.
+    /// The byte range of the block's compressed frame in the pack's plaintext.
     pub(crate) fn frame(&self) -> Range<u64> {
         let start = u64::from(self.block_offset);
         start..start + u64::from(self.frame_len)

@@ -111,12 +111,12 @@ pub fn make_run(sources: &[MergeSource<'_>], keep: &KeepFilter<'_>) -> Result<In
     match write_to(&mut out, sources, keep) {
         Err(MergeError::Source(source)) => Err(RunWriteError::Source(source)),
         Err(MergeError::Io(error)) => {
-            Err(RunWriteError::Disk(SysError::new("make", "a run of the index", error)))
+            Err(RunWriteError::Disk(SysError::new("create", "an index run", error)))
         }
         Ok(()) => IndexRun::load(IndexRunStorage::Memory(out.into_inner())).ok_or_else(|| {
             RunWriteError::Disk(SysError::new(
-                "make",
-                "a run of the index",
+                "create",
+                "an index run",
                 io::Error::from(io::ErrorKind::InvalidData),
             ))
         }),

@@ -72,9 +72,9 @@ pub struct Segment {
 #[derive(Debug, thiserror::Error)]
 pub enum SegmentError {
     /// The segment cannot be decrypted, or was altered.
-    #[error("it does not decrypt")]
+    #[error("it cannot be decrypted")]
     Crypto(#[source] CryptoError),
-    #[error("it does not decompress")]
+    #[error("it cannot be decompressed")]
     Compress(#[source] CompressError),
     /// The header is not valid JSON of the expected shape.
     #[error("its header is damaged")]
@@ -199,7 +199,7 @@ pub fn decode_segment(identities: &[Identity], object: &[u8]) -> Result<Segment,
     let total =
         [pack_bytes, block_bytes, chunk_bytes].iter().try_fold(text_len, |sum, n| sum.checked_add(*n));
     if total != Some(rest.len()) {
-        return Err(SegmentError::Rows("its length does not fit its counts"));
+        return Err(SegmentError::Rows("its length does not match its row counts"));
     }
     let (text, rest) = rest.split_at(text_len);
     let (pack_rows, rest) = rest.split_at(pack_bytes);
@@ -239,7 +239,7 @@ fn decode_rows(packs: &[u8], blocks: &[u8], chunks: &[u8]) -> Result<SegmentRows
     Ok(rows)
 }
 
-/// A name for a segment of `session`. It ends like the session's id, and so like all snapshots of its host.
+/// A name for a segment of `session`. It has the same suffix as the session's id, and so as all snapshot ids of its host.
 pub(crate) fn new_name(session: &SnapshotId) -> SegmentName {
     let mut name = session.0;
     name[..12].copy_from_slice(&random_bytes::<12>());

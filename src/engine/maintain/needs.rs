@@ -249,7 +249,7 @@ fn of_decisions(kept: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
     keys.iter().map(need).collect()
 }
 
-/// Readers do not see a decision behind a marker, so it is needed only if its return changes anything.
+/// Readers ignore a decision behind a delete marker, so it is needed only if undeleting it changes anything.
 fn of_deleted_decisions(kept: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
     let original = |key: &str| spare::original_of(key).unwrap_or(key).to_owned();
     let hidden: HashSet<&str> = keys.iter().copied().collect();

@@ -1,4 +1,4 @@
-//! Inspects the small objects that have spare copies: the config, key slots, epoch records and decisions.
+//! Inspects the small objects that have redundant copies: the config, key slots, epoch records and decisions.
 //!
 //! `check` reports these verdicts and `repair` acts on them, so the two cannot disagree.
 
@@ -23,16 +23,16 @@ use crate::sys::parallel;
 /// Number of concurrent comparisons: on a remote store each object costs a round trip.
 const READERS: usize = 16;
 
-/// The state of an object and its spare copy.
+/// The state of an object and its redundant copy.
 #[derive(Debug)]
 pub(crate) enum PairState {
     Intact,
     /// One of the two is intact, and the other can be written from it.
     Repairable(SparePairState),
-    /// The object was deleted on purpose, and its spare copy is left.
+    /// The object was deleted on purpose, and its redundant copy is left.
     Leftover,
     /// This key slot is gone, and no record says that it was removed. If somebody deleted it by hand, it must
-    /// not come back; if it was lost, its spare copy is the last one.
+    /// not come back; if it was lost, its redundant copy is the last one.
     SlotGone(String),
     /// Neither copy is intact.
     Lost(PairLoss),
@@ -108,7 +108,7 @@ fn loss_of(repository: &Repository, name: &str, stored: &HashSet<&str>) -> PairL
     }
 }
 
-/// A list and its spare copy are written at the same time, before any record names them.
+/// A list and its redundant copy are written at the same time, before any record names them.
 fn is_unused_list(repository: &Repository, key: &str) -> bool {
     let newest = || epoch_store::newest(repository.client(), repository.keyring()).ok();
     let is_unused = |list| newest().is_some_and(|newest| newest.epoch.lists().all(|named| named != list));

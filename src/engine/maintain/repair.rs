@@ -1,5 +1,5 @@
-//! Repairs what can be restored from intact data: small objects from their spare copies, and the index from
-//! the packs' own directories. What can be salvaged from damaged packs moves to new ones.
+//! Repairs what can be restored from intact data: small objects from their redundant copies, and the index from
+//! the packs' own directories. Chunks salvaged from damaged packs are copied to new packs.
 //!
 //! The writer of a segment attests to its contents, so each pack is read completely and every chunk compared with its
 //! id before the pack is added. That needs a restorer's key.
@@ -37,11 +37,11 @@ use crate::store::key::ObjectKey;
 /// The result of a repair, or of its dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct RepairReport {
-    /// Damaged or missing objects, spare copies and sidecars that were rewritten from their counterpart.
+    /// Damaged or missing objects, redundant copies and sidecars that were rewritten from their counterpart.
     pub objects_mended: Vec<String>,
-    /// Objects that got parity or a spare.
+    /// Objects that got parity or a redundant copy.
     pub sides_added: u64,
-    /// Leftovers that were removed: spare copies of deleted objects, and damaged ones that nothing needs.
+    /// Leftovers that were removed: redundant copies of deleted objects, and damaged ones that nothing needs.
     pub leftovers_deleted: Vec<String>,
     /// Decisions that were discarded because no copy is intact.
     pub decisions_dropped: u64,

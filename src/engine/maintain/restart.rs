@@ -20,12 +20,12 @@ use crate::store::kind::ObjectKind;
 /// A damaged record this far above every known one is junk, and following it would use up the numbers.
 const EPOCH_JUMP_MAX: u64 = 1_000_000;
 
-/// The damage to the newest epoch record or its lists, if no spare copy makes up for it.
+/// The damage to the newest epoch record or its lists, unless a redundant copy is intact.
 pub fn damage(repository: &Repository) -> Result<Option<EpochError>, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     match Visibility::read_gc_state(client, keyring).and_then(|_| epoch_store::read_state(client, keyring)) {
         Err(error) if error.is_loss() => {
-            // A spare copy that merely cannot be read right now is not lost.
+            // A redundant copy that merely cannot be read right now is not lost.
             for meta in client.list(epoch::PREFIX)? {
                 match client.get_bounded(&meta.key, limits::SEGMENT_MAX_BYTES) {
                     Err(error) if !error.is_not_found() => return Err(error.into()),

@@ -33,7 +33,7 @@ const FORGET_MIN: usize = 10;
 const FORGET_SHARE_PERCENT: f64 = 25.0;
 /// How long the limit holds a snapshot back before it goes ahead of newer ones.
 const HELD_BACK_SECONDS: i64 = 30 * 86_400;
-/// How many of those go ahead in one run, oldest first. Few, because a stolen key can forge any date, and so
+/// How many held-back snapshots are forgotten first in one run, oldest first. Few, because a stolen key can forge any date, and so
 /// make good snapshots look held back.
 const HELD_BACK_FIRST: usize = 3;
 
@@ -228,7 +228,7 @@ impl<'a> PolicyEvaluation<'a> {
                 continue;
             }
             if snapshot.is_undecided {
-                reasons.push("stays until the running `lifeboat prune` has ended".into());
+                reasons.push("kept until the running `lifeboat prune` has finished".into());
             }
             if let Some(within) = &self.policy.within
                 && place.created.seconds >= within.before(self.now, self.zone)
@@ -282,19 +282,19 @@ impl<'a> PolicyEvaluation<'a> {
             }
         }
         if self.policy.is_empty() {
-            let why = "the policy keeps nothing, so it does nothing";
+            let why = "the policy has no keep rules, so nothing is forgotten";
             self.reasons.iter_mut().for_each(|reasons| reasons.push(why.into()));
         }
         // Being protected does not count as being kept by the policy.
         if self.newest_first().all(|at| self.reasons[at].iter().all(|reason| reason == PROTECTED)) {
-            let why = "the policy would keep none of them, so it does nothing";
+            let why = "the policy would keep no snapshot, so nothing is forgotten";
             self.reasons.iter_mut().for_each(|reasons| reasons.push(why.into()));
         }
         self.keep_last_before_loss();
         // Keep the newest complete snapshot: it may hold the only copy of a file that is now unreadable.
         let complete = self.newest_first().find(|at| self.snapshots[*at].is_complete);
         if let Some(at) = complete.filter(|at| self.reasons[*at].is_empty()) {
-            self.reasons[at].push("the newest complete one".into());
+            self.reasons[at].push("the newest complete snapshot".into());
         }
     }
 
@@ -312,7 +312,7 @@ impl<'a> PolicyEvaluation<'a> {
         let first: Vec<usize> = held_back.copied().take(HELD_BACK_FIRST).collect();
         surplus.sort_by_key(|at| !first.contains(at));
         for at in surplus.into_iter().skip(allowed) {
-            self.reasons[at].push(format!("stays for now: at most {allowed} are forgotten in one run"));
+            self.reasons[at].push(format!("kept for now: at most {allowed} are forgotten in one run"));
         }
     }
 
@@ -328,7 +328,7 @@ impl<'a> PolicyEvaluation<'a> {
             let witness = incomplete.filter(|_| newer.is_some_and(|newer| bytes - bytes / 10 > newer));
             if (is_half || witness.is_some()) && !self.policy.ignores_data_loss {
                 let how = if is_half { "half" } else { "nine tenths" };
-                self.reasons[at].push(format!("the last before the source shrank to less than {how}"));
+                self.reasons[at].push(format!("the last snapshot before the source shrank to less than {how}"));
                 if let Some(witness) = witness.filter(|at: &usize| !is_half && self.reasons[*at].is_empty()) {
                     self.reasons[witness].push("incomplete backup from when the source shrank".into());
                 }
@@ -345,7 +345,7 @@ impl<'a> PolicyEvaluation<'a> {
                 _ if !is_forgotten => self.reasons[at].join(", "),
                 Some((period, newest)) => {
                     format!(
-                        "{} is the one kept for its {}",
+                        "{} is kept instead for the same {}",
                         self.snapshots[newest].id.short(),
                         period.as_str()
                     )
@@ -463,7 +463,7 @@ mod tests {
             &HashSet::new(),
             twice_a_day[59].time,
         );
-        assert_eq!(verdicts[58].why, format!("{} is the one kept for its day", twice_a_day[59].id.short()));
+        assert_eq!(verdicts[58].why, format!("{} is kept instead for the same day", twice_a_day[59].id.short()));
     }
 
     #[test]

@@ -169,7 +169,7 @@ impl<'a> SidecarInspector<'a> {
         })
     }
 
-    /// Whether a replica on a disk has a damaged copy beside `object`. Buckets charge for reading, and are left out.
+    /// Whether a replica on a disk has a damaged copy beside `object`. Buckets charge for reading, and are skipped.
     fn has_damaged_replica(&self, key: &ObjectKey, object: &Bytes) -> bool {
         let client = self.client();
         let members =

@@ -1,5 +1,5 @@
-//! The cache of decompressed blocks of file contents. A block enters it when somebody begins to fetch it, so
-//! that it is fetched once, whoever needs it meanwhile.
+//! The cache of decompressed blocks of file contents. A block is added when its fetch starts, so that concurrent
+//! readers share one fetch.
 
 pub(crate) mod read_ahead;
 

@@ -27,7 +27,7 @@ use crate::repo::tree::EntryKind;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::mounts::{MountTable, OWN_SOURCE};
 
-/// Threads that answer. The kernel's own read-ahead may keep all but a few waiting for the store.
+/// Threads that serve requests. The kernel's own read-ahead may keep all but a few waiting for the store.
 const THREADS: usize = 16;
 const BACKGROUND_MAX: u16 = 12;
 /// How long the kernel caches immutable and mutable entries.
@@ -48,7 +48,7 @@ pub(crate) struct FuseSession {
 
 impl FuseSession {
     pub(crate) fn open(view: Arc<MountView>, point: &Path, allows_others: bool) -> SysResult<Self> {
-        // The message may be a line of fusermount3's.
+        // The message may be a line of output from fusermount3.
         let failed =
             |error: io::Error| SysError::at("mount at", point, io::Error::other(error.to_string().trim()));
         let real = std::fs::canonicalize(point).map_err(failed)?;
@@ -83,7 +83,7 @@ impl FuseSession {
             return ended.map_err(|error| SysError::at("serve", &self.point, error));
         }
         match self.unmounter.unmount() {
-            // Somebody else was faster.
+            // Another process has already unmounted it.
             Err(_) if !MountTable::read()?.snapshot_mount_points().any(|point| point == self.point) => Ok(()),
             unmounted => unmounted.map_err(|error| SysError::at("unmount", &self.point, error)),
         }
@@ -109,7 +109,7 @@ fn widen_read_ahead(point: &Path) {
 struct FuseHandler {
     view: Arc<MountView>,
     allows_others: bool,
-    /// True if the kernel cannot do without opening files.
+    /// True if the kernel requires `open` requests.
     needs_open: bool,
     /// Reads need no such table: a reader waits for the page cache, where it can be killed.
     lookups: WaitingReplies<ReplyEntry>,
@@ -126,7 +126,7 @@ impl Filesystem for FuseHandler {
         // Without ACLs, a file's mode could admit users whom its ACL denies.
         let needed = wanted & (InitFlags::FUSE_DO_READDIRPLUS | InitFlags::FUSE_POSIX_ACL);
         let added = config.add_capabilities(wanted & config.capabilities() | needed);
-        added.map_err(|lacking| io::Error::other(format!("the kernel's FUSE lacks {lacking:?}")))?;
+        added.map_err(|lacking| io::Error::other(format!("the kernel's FUSE does not support {lacking:?}")))?;
         self.needs_open = !config.capabilities().contains(InitFlags::FUSE_NO_OPEN_SUPPORT);
         // Only 0 is refused.
         let _ = config.set_max_background(BACKGROUND_MAX);
@@ -174,7 +174,7 @@ impl Filesystem for FuseHandler {
         if self.needs_open {
             reply.opened(FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE);
         } else {
-            // The kernel takes this for success, and does not ask again.
+            // The kernel treats this as success, and does not ask again.
             reply.error(Errno::ENOSYS);
         }
     }
@@ -256,7 +256,7 @@ fn origin(request: &Request) -> (u64, u32) {
     (request.request_id().0, request.pid())
 }
 
-/// Sends `value` if it fits into `room` bytes. With no room at all, the caller asks for the length.
+/// Sends `value` if it fits into `room` bytes. If `room` is 0, the caller wants only the length.
 fn send_sized(value: Result<Vec<u8>, Errno>, room: u32, reply: ReplyXattr) {
     match value {
         Ok(value) if room == 0 => reply.size(u32::try_from(value.len()).unwrap_or(u32::MAX)),

@@ -13,7 +13,7 @@ const ROOT: u64 = 1;
 /// Uniquely identifies an inode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct InodeKey {
-    /// The number that it gets unless that is taken.
+    /// The preferred inode number, used unless it is taken.
     pub number: u64,
     check: u64,
 }

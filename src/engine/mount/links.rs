@@ -16,9 +16,9 @@ use crate::sys::background::BackgroundTask;
 
 /// How long the first listing waits for the count.
 const COUNT_TIMEOUT: Duration = Duration::from_millis(500);
-/// The count is given up beyond this many hard-linked files, which take about 80 MB.
+/// Counting stops beyond this many hard-linked files, which take about 80 MB.
 const FILES_MAX: usize = 3 << 20;
-/// And beyond this many directories: a few forged trees that share each other can hold any number.
+/// Counting also stops beyond this many directories: a few forged trees that share each other can hold any number.
 const DIRECTORIES_MAX: usize = 1 << 24;
 /// The link count reported for a hard-linked file until the real one is known.
 pub(crate) const UNKNOWN_LINK_COUNT: u32 = 2;

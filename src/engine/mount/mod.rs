@@ -37,13 +37,13 @@ use crate::sys::error::SysError;
 pub enum MountContents {
     /// Every snapshot that the filter matches, now or later.
     All(SnapshotFilter),
-    /// One snapshot, or the entry in it. An entry that is no directory appears alone in the mount point.
+    /// One snapshot, or the entry in it. An entry that is not a directory appears alone in the mount point.
     One(Box<Snapshot>, Option<Box<TreeEntry>>),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MountOptions {
-    /// Lets other users in, as far as the modes and ACLs in the snapshot allow.
+    /// Allows access by other users, as far as the modes and ACLs in the snapshot allow.
     pub allows_others: bool,
 }
 

@@ -74,7 +74,7 @@ impl ProblemReporter {
         if state.reported.len() < REPORTED_MAX && state.reported.insert((snapshot, path, kind.exit_status()))
         {
             let more =
-                if state.reported.len() == REPORTED_MAX { "; further findings are not named" } else { "" };
+                if state.reported.len() == REPORTED_MAX { "; further problems are not reported" } else { "" };
             drop(state);
             self.repository.listener().warn(&format!("{text}{more}"));
         }

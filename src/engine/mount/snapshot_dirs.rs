@@ -33,7 +33,7 @@ const NAME_MAX_BYTES: usize = 240;
 const REMOTE_REFRESH_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a listing waits for the store.
 pub(crate) const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
-/// The same for `latest`, where nothing would show that the answer is outdated.
+/// The timeout for `latest`. It is longer, because a stale target would go unnoticed.
 pub(crate) const LATEST_REFRESH_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
@@ -50,7 +50,7 @@ pub(crate) struct SnapshotDir {
     /// The time of the newest snapshot below it.
     pub time: Timestamp,
     pub items: BTreeMap<String, (SnapshotDirEntry, Timestamp)>,
-    /// What must be read before it can be shown whole.
+    /// The hosts to load before this directory can be listed in full.
     to_load: Option<HostSelection>,
     /// Items that can be entered, but would only repeat others in a listing.
     unlisted: BTreeSet<String>,

@@ -58,7 +58,7 @@ impl CachedTree {
         self.get(index).filter(|entry| entry.name == name).map(|entry| (index, entry))
     }
 
-    /// Never `None`, for every line was decoded before.
+    /// Never `None`, because every line was decoded before.
     fn decode(&self, line: &Range<usize>) -> Option<TreeEntry> {
         decode_entry(&self.text[line.clone()], 0).ok()
     }

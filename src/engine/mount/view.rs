@@ -218,7 +218,7 @@ impl MountView {
         }
     }
 
-    /// Names and values. Three of the four requests that `cp -a` causes for a small file ask for them.
+    /// Extended attribute names and values. Three of the four requests that `cp -a` makes for a small file are for these.
     pub(crate) fn xattrs(&self, number: u64) -> ViewResult<Vec<(Vec<u8>, Vec<u8>)>> {
         match self.node(number)? {
             MountNode::Leaf(.., false) => Ok(Vec::new()),
@@ -272,7 +272,7 @@ impl MountView {
         ViewError::Unreadable
     }
 
-    /// Gives a number to `entry`, which is at `index` in `dir`. All names of a file get the same.
+    /// Assigns an inode number to `entry`, which is at `index` in `dir`. All hard links to a file share one number.
     fn acquire(&self, dir: &Arc<MountedDir>, index: u32, entry: TreeEntry) -> InodeInfo {
         let linked =
             identity(&entry).map(|identity| InodeKey::ROOT.child(&dir.top.snapshot.0).child(&identity));

@@ -94,10 +94,10 @@ impl PackDirectory {
         let block_count = take_u32(&mut rest)? as usize;
         let chunk_count = take_u32(&mut rest)? as usize;
         if block_count > limits::PACK_MAX_BLOCKS || chunk_count > limits::PACK_MAX_CHUNKS {
-            return Err(DirectoryError("it lists more than a pack may hold"));
+            return Err(DirectoryError("it lists more entries than a pack may contain"));
         }
         if rest.len() != block_count * BLOCK_BYTES + chunk_count * CHUNK_BYTES {
-            return Err(DirectoryError("its length does not fit its counts"));
+            return Err(DirectoryError("its length does not match its row counts"));
         }
         let (mut block_rows, mut chunk_rows) = rest.split_at(block_count * BLOCK_BYTES);
         let mut blocks = Vec::with_capacity(block_count);

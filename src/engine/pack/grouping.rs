@@ -4,7 +4,7 @@
 
 use crate::base::ids::PackName;
 
-/// The order is that in which copies of a chunk are preferred.
+/// Variants are ordered by preference, for choosing among copies of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PackGrouping {
     /// Its groups of versions are large enough.

@@ -21,11 +21,11 @@ pub enum PackError<E: std::error::Error + 'static> {
     #[error("it cannot be fetched")]
     Fetch(#[source] E),
     /// The pack cannot be decrypted, or its bytes were altered.
-    #[error("it does not decrypt")]
+    #[error("it cannot be decrypted")]
     Crypto(#[source] CryptoError),
     #[error(transparent)]
     Directory(DirectoryError),
-    #[error("a block does not decompress")]
+    #[error("a block cannot be decompressed")]
     Block(#[source] CompressError),
     #[error("chunk {0} does not match its id")]
     Chunk(ChunkId),
@@ -149,7 +149,7 @@ impl PackReader {
             let plain = self.read_block(frame, block.raw_len, &mut decompressor, fetch)?;
             let mut rest = plain.as_slice();
             for (id, len) in &block.chunks {
-                // `Directory::decode` has checked that the lengths add up.
+                // `PackDirectory::decode` has checked that the lengths add up.
                 let (chunk, after) = rest.split_at(*len as usize);
                 if !matches_id(directory.kind, id, chunk) {
                     return Err(PackError::Chunk(*id));

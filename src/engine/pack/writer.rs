@@ -115,7 +115,7 @@ impl PackWriter {
     }
 }
 
-/// Room for a pack that aims for `target_bytes`, with its last block and its padding.
+/// Buffer capacity for a pack that aims for `target_bytes`, with its last block and its padding.
 pub(crate) fn capacity_for(target_bytes: usize) -> usize {
     target_bytes + target_bytes / 16 + 2 * limits::BLOCK_TARGET_BYTES
 }

@@ -76,7 +76,7 @@ impl FileTransfer {
         let expected = self.entry.content_bytes();
         if self.position != expected {
             return Err(UnusableFile(format!(
-                "its chunks hold {} bytes instead of {expected}",
+                "its chunks contain {} bytes instead of {expected}",
                 self.position
             )));
         }

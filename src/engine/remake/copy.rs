@@ -109,7 +109,7 @@ pub struct SnapshotCopier<'a> {
     superseded: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
     protected: Protections,
-    /// Those of the target whose protection is on record, and not lost.
+    /// The target's snapshots whose protection record still exists.
     recorded: Protections,
     reuse: Reuse<'static>,
 }
@@ -224,8 +224,8 @@ impl<'a> SnapshotCopier<'a> {
             .any(|one| self.copy_of(one).is_some() || self.earlier_version(one).is_some())
     }
 
-    /// The copy of what the rewritten `snapshot` was before. A second copy would take its place in the
-    /// target's retention, so a mistaken `rewrite` would cost the files in both repositories.
+    /// The target's copy of `snapshot` from before it was rewritten. A second copy would displace it under the target's
+    /// retention policy, so a mistaken `rewrite` would lose the files in both repositories.
     fn earlier_version(&self, snapshot: &Snapshot) -> Option<SnapshotId> {
         let (faults, id) = self.versions.get(&backup_of(snapshot))?;
         let is_derived = snapshot.replaces.is_some() || snapshot.origin.is_some();

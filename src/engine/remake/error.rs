@@ -30,11 +30,11 @@ pub enum RemakeError {
     #[error(transparent)]
     Import(#[from] ImportError),
     /// The patterns match everything in the snapshot.
-    #[error("nothing would be left of snapshot {id}; `lifeboat forget {id}` removes all of it")]
+    #[error("nothing would be left of snapshot {id}; use `lifeboat forget {id}` to remove it")]
     Empty { id: String },
-    #[error("no data is given up while replica {away} is out of reach: it may have what the others lack")]
+    #[error("cannot discard data while replica {away} is unreachable: it may have data that the others lack")]
     ReplicaUnreachable { away: String },
-    #[error("interrupted; what was stored is kept, and the same command continues from there")]
+    #[error("interrupted; the data stored so far is kept; run the same command again to continue")]
     Interrupted,
 }
 

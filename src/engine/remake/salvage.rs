@@ -141,8 +141,8 @@ impl<'a> Salvager<'a> {
         Ok(Some((new, lost)))
     }
 
-    /// The best other version of the incomplete `worse`, and whether all of it can be read: one that has lost
-    /// less by now, or an identical one that a concurrent run has stored.
+    /// The best other version of the incomplete snapshot `worse`, and whether it is fully readable. This is a version
+    /// with fewer losses now, or an identical one that a concurrent run has stored.
     pub fn better_version(
         &mut self,
         worse: &Snapshot,
@@ -170,7 +170,7 @@ impl<'a> Salvager<'a> {
         Ok(best.map(|(lost, one)| (one, lost == 0)))
     }
 
-    /// Brings `snapshot` back if it is forgotten. Returns false if a running collection may still delete it.
+    /// Undeletes `snapshot` if it is forgotten. Returns false if a running collection may still delete it.
     pub fn undelete(&self, snapshot: &Snapshot) -> Result<bool, RemakeError> {
         let repository = self.reading.repository.repository();
         let (client, keyring) = (repository.client(), repository.keyring());

@@ -42,12 +42,12 @@ const SIGN_CONTEXT: &str = "config";
 /// 32 public bytes, written in JSON as 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct DedupCommitment(pub [u8; 32]);
-hex_id!(DedupCommitment, 32, "no commitment (64 hexadecimal digits)");
+hex_id!(DedupCommitment, 32, "not a dedup commitment (64 hexadecimal digits)");
 
 /// The random id of a repository: 16 bytes, written in JSON as 32 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RepositoryId(pub [u8; 16]);
-hex_id!(RepositoryId, 16, "no repository id (32 hexadecimal digits)");
+hex_id!(RepositoryId, 16, "not a repository id (32 hexadecimal digits)");
 
 /// How files are cut into chunks: an algorithm and its parameters, which the chunker's module interprets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -182,11 +182,11 @@ impl Config {
     /// Reads and verifies the object's bytes; `location` is for messages.
     pub(crate) fn decode(bytes: &[u8], location: &str) -> Result<Self, ConfigError> {
         let damaged = |what: &'static str| ConfigError::Damaged { location: location.into(), what };
-        let end = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is cut short"))?;
+        let end = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is truncated"))?;
         let (line, rest) = bytes.split_at(end + 1);
         // Checked first, because a later format may change everything that follows.
         let FormatVersionOnly { format } =
-            serde_json::from_slice(line).map_err(|_| damaged("its first line is not JSON with a format"))?;
+            serde_json::from_slice(line).map_err(|_| damaged("its first line is not JSON with a `format` field"))?;
         if format > FORMAT_VERSION {
             return Err(ConfigError::Newer { location: location.into(), format });
         }
@@ -213,7 +213,7 @@ impl Config {
         self.capabilities.get(EXCLUSIVE_CREATE).and_then(serde_json::Value::as_bool).unwrap_or(false)
     }
 
-    /// True if the first release made the repository: see `early`. Every later `init` records this
+    /// True if the first release created the repository: see `legacy`. Every later `init` records this
     /// capability.
     pub(crate) fn is_legacy(&self) -> bool {
         !self.capabilities.contains_key(EXCLUSIVE_CREATE)

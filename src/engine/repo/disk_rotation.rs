@@ -6,7 +6,7 @@
 //!
 //! Two disks are never connected together. So the machine keeps a copy of the config and of `keys/`, still sealed, and
 //! carries changes from one disk to the next. Those objects are written once and removed by signed records, so their
-//! union is right, unless two machines have rotated the keys independently.
+//! union is correct, unless two machines have rotated the keys independently.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ use crate::sys::file::{read_json, write_json};
 const FILE: &str = "keys";
 const FILE_MAX_BYTES: u64 = 256 << 20;
 
-/// What this machine carries from one disk to the next.
+/// The config and key objects that this machine copies from one disk to the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskKeyCache {
     /// The config of any disk, and the objects below `keys/` without their redundant copies.
@@ -110,7 +110,7 @@ impl DiskKeyCache {
                 && read_verified(client, config, name).is_some_and(|own| own != *body)
         };
         if self.objects.iter().any(differs) {
-            let why = "the keys of this disk and of the others were rotated apart; restore from it with its own kit, or \
+            let why = "the keys of this disk and of the others were rotated separately; restore from it with its own kit, or \
                        empty it and add it again";
             return Err(OpenError::Store(StoreError::Unsupported {
                 location: client.location(),
@@ -161,7 +161,7 @@ impl DiskKeyCache {
             keyring.root("adding a disk").map_err(|error| OpenError::Slot(error.into()))?,
         );
         self.write(client, |_| true).map_err(OpenError::Store)?;
-        // The first release's slots work only with a config that lacks this.
+        // The first release's slots work only with a config that lacks this capability.
         if let Some(slot) = slots::list_slots(client)?.first().filter(|_| !config.is_legacy()) {
             config.set_exclusive_create(
                 probe_store(client, &slots::slot_key(&slot.name)?).map_err(OpenError::Store)?,

@@ -59,7 +59,7 @@ pub fn create(
     if let Some(policy) = client.weakest_lock_policy() {
         config.set_lock_policy(policy);
     }
-    let root = keyring.root("making a repository").map_err(|error| OpenError::Slot(error.into()))?;
+    let root = keyring.root("creating a repository").map_err(|error| OpenError::Slot(error.into()))?;
     config.create(client, root)?;
     Ok((config, keyring))
 }
@@ -108,12 +108,12 @@ pub(super) fn probe_store(client: &Client, slot: &ObjectKey) -> Result<bool, Sto
         .iter()
         .any(|meta| meta.key == *slot && meta.size == body.len() as u64)
     {
-        return Err(unsupported("its listings lag behind writes, so no repository is safe there"));
+        return Err(unsupported("its listings lag behind writes, so it cannot safely store a repository"));
     }
     if client.is_lock_missing(slot)? {
         return Err(unsupported(
-            "it accepts objects to be locked and does not lock them; enable Object Lock for the bucket, or \
-            leave out `lock`",
+            "it accepts lock requests but does not lock the objects; enable Object Lock for the bucket, or \
+            remove `lock`",
         ));
     }
     client.has_exclusive_create(slot, &body)

@@ -33,7 +33,7 @@ const BARRIER_KEY: &str = "gc/state";
 /// The list that the barrier names, and that does not exist. Legacy writers print its name.
 const BARRIER_LIST: &str = "gc/a-newer-lifeboat-has-pruned-this-repository--upgrade-this-host";
 
-/// True for the barrier, and for what legacy writers left on stores without conditional writes.
+/// True for the barrier, and for objects that legacy writers left on stores without conditional writes.
 pub(crate) fn is_known(key: &str) -> bool {
     key == BARRIER_KEY || ObjectKind::of(key) == ObjectKind::EarlyClaim
 }

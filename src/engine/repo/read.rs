@@ -53,7 +53,7 @@ pub enum ReadError {
     #[error(transparent)]
     Key(#[from] KeyError),
     /// The chunk is neither in the index nor in any unindexed pack.
-    #[error("chunk {id} is in no pack: it is lost")]
+    #[error("chunk {id} is lost: no pack contains it")]
     Missing { id: ChunkId },
     #[error(transparent)]
     Index(#[from] IndexError),
@@ -70,7 +70,7 @@ pub enum ReadError {
     Tree(#[source] TreeError),
     #[error("{0}")]
     Limit(&'static str),
-    #[error("zstd cannot be set up")]
+    #[error("zstd cannot be initialised")]
     Setup(#[source] CompressError),
 }
 
@@ -114,7 +114,7 @@ pub struct IndexedRepository {
     searched: Mutex<bool>,
     /// `None` if the index is fully loaded.
     partial: Mutex<Option<partial::PartialIndex>>,
-    /// `None` if a backup has listed all packs, or this is no backup.
+    /// `None` if a backup has listed all packs, or this is not a backup.
     presence: Option<RwLock<presence::PackPresence>>,
 }
 
@@ -180,8 +180,8 @@ impl IndexedRepository {
 
     pub(crate) fn identities(&self, kind: ChunkKind) -> Result<&[Identity], KeyError> {
         match kind {
-            ChunkKind::Data => self.repository.keyring().data_identities("reading the contents of files"),
-            ChunkKind::Meta => self.repository.keyring().meta_identities("reading the names of files"),
+            ChunkKind::Data => self.repository.keyring().data_identities("reading file contents"),
+            ChunkKind::Meta => self.repository.keyring().meta_identities("reading file names"),
         }
     }
 
@@ -409,7 +409,7 @@ impl IndexedRepository {
         self.id_parts(list).try_for_each(|ids| ids.map_err(&fail)?.into_iter().try_for_each(&mut take))
     }
 
-    /// The ids of `list`, those of one chunk of an indirect list at a time.
+    /// The ids of `list` in batches, one batch for each chunk of an indirect list.
     pub(crate) fn id_parts<'s>(
         &'s self,
         list: &'s ChunkList,

@@ -87,7 +87,7 @@ impl ReloadingRepository {
             known.clear();
             return Err(ReadFailure::new(
                 ErrorKind::NoRepository,
-                "the repository is gone; is its disk mounted?",
+                "the repository is missing; is its disk mounted?",
             ));
         }
         if !listed.is_subset(&known) {

@@ -1,7 +1,7 @@
 //! What to do next about a finding, as a type: `check`, `repair`, the refusals of `prune`, `status`, notifications and
 //! JSON all take their advice from here, so that their advice is never circular.
 //!
-//! `lifeboat repair` does everything that loses nothing. The other remedies need another machine, or a
+//! `lifeboat repair` performs every repair that loses no data. The other remedies need another machine, or a
 //! decision that only a person can make; each is one command that can be typed as it stands.
 
 use serde::{Deserialize, Serialize};
@@ -28,17 +28,17 @@ pub enum Remedy {
     Repair,
     /// Run the check again, and read the packs.
     ReadData,
-    /// Store again what the sources still have.
+    /// Back up again the data that is still in the sources.
     Backup,
     /// Accept that the store shows an older state than this machine has seen.
     TrustStore {
         fingerprint: String,
     },
-    /// Bring back a key slot that is gone, although nobody has removed it.
+    /// Restore a key slot that is missing, although nobody removed it.
     RestoreSlot {
         slot: String,
     },
-    /// Make a key slot for a repository that has none.
+    /// Create a key slot for a repository that has none.
     AddKey,
     /// Remove a key slot that can never work again.
     ReplaceKey {
@@ -136,7 +136,7 @@ impl Remedy {
         Remedy::Forget { snapshots: vec![snapshot] }
     }
 
-    /// The one remedy of `all` to apply first. Those that differ only in their objects become one.
+    /// The one remedy of `all` to apply first. Remedies that differ only in their objects are merged.
     pub fn first(all: impl IntoIterator<Item = Remedy>) -> Self {
         let mut all: Vec<Remedy> = all.into_iter().collect();
         all.sort();
@@ -152,7 +152,7 @@ impl Remedy {
         all.into_iter().take(NAMED_MAX).reduce(join).unwrap_or(Remedy::None)
     }
 
-    /// True if it gives something up, or trusts something, so that no script should apply it unasked.
+    /// True if the remedy discards data or grants trust, so that scripts must not apply it automatically.
     pub fn needs_decision(&self) -> bool {
         !matches!(
             self,
@@ -164,54 +164,54 @@ impl Remedy {
     pub fn advice(&self, repo: Option<&str>) -> String {
         let command = format!("`{}`", RemedyCommand::from(self.clone()).command_line(repo));
         match self {
-            Remedy::Sync { replica: None } => format!("run {command}, which copies what replicas lack"),
+            Remedy::Sync { replica: None } => format!("run {command}, which copies missing objects to the replicas"),
             Remedy::Sync { replica: Some(name) } => format!(
-                "bring replica {name} back, which may have what the others lack, and run {command}; if it is \
-                 lost for good, take it out of the configuration"
+                "reconnect replica {name}, which may have the missing objects, and run {command}; if it is \
+                 permanently lost, remove it from the configuration"
             ),
             Remedy::RestartEpochs => {
-                format!("put `epochs/` back from another copy, or run {command}; read its help first")
+                format!("restore `epochs/` from another copy, or run {command}; read its help first")
             }
             Remedy::Repair => {
-                format!("run {command}, which does all that loses nothing, and names any further step")
+                format!("run {command}, which makes every repair that loses no data, and lists any further steps")
             }
             Remedy::ReadData => format!("run {command}"),
             Remedy::Backup => {
                 format!(
-                    "run `{BACKUP_ALL}` or your usual backup on the hosts concerned, which stores again what their \
-                     sources still have; then repair again"
+                    "run `{BACKUP_ALL}` or your usual backup on the affected hosts, to store again the data that is \
+                     still in their sources; then repair again"
                 )
             }
             Remedy::TrustStore { .. } => format!(
-                "find out who put an older state of the repository back; if that was intended, run {command}"
+                "find out who restored an older state of the repository; if that was intended, run {command}"
             ),
             Remedy::RestoreSlot { slot } => format!(
-                "if the slot was lost, {command} brings it back; if it was deleted on purpose, or `lifeboat \
-                 key add` has replaced it, say so with `{}`",
+                "if the slot was lost, {command} restores it; if it was deleted on purpose, or `lifeboat \
+                 key add` has replaced it, confirm that with `{}`",
                 RemedyCommand::from(Remedy::accept(format!("{}{slot}.age", ObjectKind::Slot.prefix())))
                     .command_line(repo)
             ),
-            Remedy::AddKey => format!("with the exported key as --identity, {command} makes a new key slot"),
+            Remedy::AddKey => format!("with the exported key as --identity, {command} creates a new key slot"),
             Remedy::ReplaceKey { .. } => format!(
-                "put the object back from another copy, or give its owner a new slot with `lifeboat key \
+                "restore the object from another copy, or give its owner a new slot with `lifeboat key \
                  add`, and run {command}"
             ),
             Remedy::Release { .. } => format!(
-                "put the lost data back from another copy, or end the snapshot's protection with {command}"
+                "restore the lost data from another copy, or end the snapshot's protection with {command}"
             ),
             Remedy::GiveUpData => format!(
-                "put the lost data back from another copy, or give it up with {command}, which keeps the \
+                "restore the lost data from another copy, or abandon it with {command}, which keeps the \
                  rest of each snapshot"
             ),
             Remedy::Forget { .. } => {
-                format!("put what is lost back from another copy, or abandon the snapshot with {command}")
+                format!("restore the lost data from another copy, or abandon the snapshot with {command}")
             }
             Remedy::Accept { .. } => format!(
-                "find out what became of the object, and put it back from another copy; or accept the loss \
+                "find out what happened to the object, and restore it from another copy; or accept the loss \
                  with {command}"
             ),
             Remedy::DeleteRevoked => {
-                format!("keep what you trust with `lifeboat undelete`, then run {command}")
+                format!("keep the snapshots that you trust with `lifeboat undelete`, then run {command}")
             }
             Remedy::None => String::new(),
         }

@@ -129,7 +129,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// A record without contents, number or marks, which began and finished at `time`.
+    /// A snapshot record with no contents, sequence number or flags, which began and finished at `time`.
     pub fn empty(id: SnapshotId, host: &str, time: Timestamp) -> Self {
         Self {
             schema: SCHEMA.into(),
@@ -258,7 +258,7 @@ pub struct SnapshotMachine {
     /// The original sequence number. Unlike `Snapshot::sequence`, it is preserved in copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<u64>,
-    /// What its kernel calls it. The snapshot's host may come from a configuration that clones share.
+    /// The kernel's host name. The snapshot's host may come from a configuration that clones share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -319,7 +319,7 @@ pub struct SnapshotStats {
     pub files_new: u64,
     pub files_changed: u64,
     pub files_unmodified: u64,
-    /// Changed files with other contents, but the size and modification time that they had before.
+    /// Changed files whose contents differ, but whose size and modification time do not.
     #[serde(skip_serializing_if = "is_zero")]
     pub files_disguised: u64,
     pub dirs: u64,
@@ -340,7 +340,7 @@ pub struct SnapshotStats {
     /// True if a server's files were read for the first time. If the job had them before, it was in another form.
     #[serde(skip)]
     pub is_first_of_files: bool,
-    /// Set if this backup found contents of the previous one destroyed.
+    /// Set if this backup found that file contents were destroyed since the previous backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<Suspicion>,
     /// When the last snapshot before this loss was finished. Without `suspicion`, the loss is too small for an alarm so far.
@@ -397,12 +397,12 @@ pub enum SnapshotError {
     #[error("{spec}: no snapshot is that old; the oldest is {oldest}")]
     TooOld { spec: String, oldest: String },
     /// This machine's files would be overwritten from another host's snapshot.
-    #[error("{spec} is a snapshot of {host}, but this host is {own}; to use it anyway, write {full}")]
+    #[error("{spec} is a snapshot of {host}, but this host is {own}; to use it anyway, specify {full}")]
     Foreign { spec: String, host: String, own: String, full: String },
     /// The time in a snapshot name is invalid.
     #[error("there is no snapshot {spec}: {why}")]
     Time { spec: String, why: String },
-    #[error("{spec:?} matches {count} snapshots; give more digits of the id")]
+    #[error("{spec:?} matches {count} snapshots; specify more digits of the id")]
     Ambiguous { spec: String, count: usize },
     #[error("the snapshot cannot be written")]
     Encode(#[source] RecordError),

@@ -181,7 +181,7 @@ pub fn is_zero<T: Copy + Into<u64>>(number: &T) -> bool {
 
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {
-    #[error("line {line} of the tree is not an entry")]
+    #[error("line {line} of the tree is not a valid entry")]
     Syntax {
         /// One-based.
         line: usize,
@@ -280,7 +280,7 @@ impl<'a> FilePeek<'a> {
     }
 }
 
-/// What the tree that begins with `start` lacks.
+/// Decodes the omitted entries from `start`, the first bytes of a tree.
 pub(crate) fn decode_left_out(start: &[u8]) -> Result<OmittedEntries, TreeError> {
     if !start.starts_with(left_out::LINE_PREFIX) {
         return Ok(OmittedEntries::default());
@@ -301,7 +301,7 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<TreeEntry, TreeError> 
         return Err(fail("it does not end with a line feed"));
     };
     if text.len() > limits::TREE_LINE_MAX_BYTES {
-        return Err(fail("it exceeds the length limit of lines"));
+        return Err(fail("it exceeds the line length limit"));
     }
     // Given bytes, the parser would validate the UTF-8 of each key and value separately.
     let text = std::str::from_utf8(text).map_err(|_| fail("it is not UTF-8"))?;
@@ -358,7 +358,7 @@ pub fn check_entry(entry: &TreeEntry) -> Result<(), &'static str> {
         return Err("its name has a `/` or a NUL");
     }
     if entry.mode > 0o7777 {
-        return Err("its mode has more than permission bits");
+        return Err("its mode has bits other than permission bits");
     }
     if (entry.kind == EntryKind::Symlink) != entry.target.is_some() {
         return Err("a link target without a link, or a link without a target");
@@ -374,7 +374,7 @@ pub fn check_entry(entry: &TreeEntry) -> Result<(), &'static str> {
     for (offset, length) in &entry.holes {
         let hole_end = offset.checked_add(*length).ok_or("a hole is out of range")?;
         if *offset < end || *length == 0 || hole_end > entry.size {
-            return Err("its holes overlap, are not in order or pass its end");
+            return Err("its holes overlap, are not in order or extend past its end");
         }
         end = hole_end;
     }

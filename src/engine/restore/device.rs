@@ -33,8 +33,8 @@ pub enum DeviceError {
     #[error(transparent)]
     Protected(#[from] RestoreRefusal),
     #[error(
-        "the repository no longer has the key that signed this snapshot, and a disk can hold programs of any \
-         privilege; --trusted restores it"
+        "the repository no longer has the key that signed this snapshot, and a disk image can contain \
+         privileged programs; pass --trusted to restore it"
     )]
     Untrusted,
     #[error("the snapshot cannot be read")]
@@ -152,12 +152,12 @@ impl<'a> DeviceTarget<'a> {
     }
 }
 
-/// Why a restore of files leaves out `entry`, which would go to `path`: a saved disk must not take the place
-/// of its device, nor fill the memory that /dev lives in.
+/// Why a file restore skips `entry`, which would be written to `path`: a disk image must not replace its device
+/// node, or fill the memory that backs /dev.
 pub(super) fn refusal(entry: &TreeEntry, path: impl FnOnce() -> PathBuf) -> Option<String> {
     let path = entry.is_disk().then(path)?;
     let is_among_devices = path.starts_with("/dev") && !path.starts_with("/dev/shm");
     let why =
-        "it is a saved disk: write it onto a device with --to-device, or into a file elsewhere with --target";
+        "it is a saved disk: write it to a device with --to-device, or to a file elsewhere with --target";
     (is_among_devices || is_block_device(&path)).then(|| why.to_owned())
 }

@@ -31,7 +31,7 @@ pub enum RestoreError {
     Refused(#[from] RestoreRefusal),
     #[error("the target cannot be used")]
     Target(#[source] SysError),
-    #[error("cannot write the restore's journal")]
+    #[error("cannot write the restore journal")]
     Journal(#[source] SysError),
     #[error(
         "there is no space left at the target; free some space and run the same command again to \
@@ -50,7 +50,7 @@ pub enum RestoreError {
     },
     #[error(transparent)]
     Pattern(#[from] FilterError),
-    #[error("this machine has no {what} {name:?}; create the {what}, or give --map-{what} a numeric id")]
+    #[error("this machine has no {what} {name:?}; create the {what}, or pass a numeric id to --map-{what}")]
     UnknownOwner { what: &'static str, name: String },
     /// The snapshot has more entries or chunks than one restore can handle.
     #[error("the snapshot has more than {limit} {what}; restore it in parts")]
@@ -60,16 +60,16 @@ pub enum RestoreError {
         limit: u64,
     },
     /// The plan was made with other options or for another target.
-    #[error("the plan was made with other options")]
+    #[error("the plan was created with different options")]
     PlanMismatch,
     #[error(
-        "{} of the packs that it needs ({} bytes) are in cold storage and must be warmed up first; \
+        "{} of the required packs ({} bytes) are in cold storage and must be warmed up first; \
          nothing was written",
         counts.packs, counts.bytes
     )]
     Cold { counts: ColdCounts },
     #[error(
-        "{}; then repeat this, or load a dump into a running server with `lifeboat database restore`; \
+        "{}; then retry, or load a dump into a running server with `lifeboat database restore`; \
          nothing was written",
         used.iter().map(|one| format!("{}: {}", one.what, one.hint)).collect::<Vec<_>>().join(", ")
     )]
@@ -102,11 +102,11 @@ impl RestoreError {
 fn no_match(patterns: &[String], excludes: &[String]) -> String {
     let (patterns, excludes) = (patterns.join(" or "), excludes.join(" or "));
     match (patterns.is_empty(), excludes.is_empty()) {
-        (true, true) => "the snapshot is empty there".to_owned(),
-        (true, false) => format!("all of it is excluded by {excludes}"),
+        (true, true) => "the snapshot is empty at that path".to_owned(),
+        (true, false) => format!("everything is excluded by {excludes}"),
         (false, true) => format!("nothing in the snapshot matches {patterns}"),
         (false, false) => {
-            format!("nothing in the snapshot matches {patterns}, unless it is excluded by {excludes}")
+            format!("nothing in the snapshot matches {patterns}, except for entries excluded by {excludes}")
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The safety settings that every restore needs before planning, and the checks that refuse a restore entirely.
 //!
-//! None of these types has a default: a caller of `plan` cannot leave a guard out. What is refused here is most likely
-//! a mistake. Whatever passes still harms nothing that is protected, because the planner skips protected entries one by
-//! one.
+//! None of these types has a default, so a caller of `plan` cannot omit a guard. The checks here refuse likely
+//! mistakes. A restore that passes them still cannot harm protected files, because the planner skips each protected
+//! entry.
 
 pub(super) mod inodes;
 pub(super) mod skip;
@@ -81,16 +81,16 @@ impl RestoreRefusal {
     /// What to do instead.
     pub fn remedy(&self) -> String {
         match self {
-            RestoreRefusal::InRepository(_) | RestoreRefusal::Key(_) => "restore to another place".into(),
+            RestoreRefusal::InRepository(_) | RestoreRefusal::Key(_) => "restore to another location".into(),
             RestoreRefusal::AroundRepository(_) | RestoreRefusal::OwnDirectory(_) => {
-                "restore into another directory, or leave out --delete (in a plan or runbook, `delete`)"
+                "restore into another directory, or omit --delete (in a plan or runbook, `delete`)"
                     .into()
             }
             RestoreRefusal::DeletesSiblings { place, .. } => {
-                format!("write --target {} (in a plan, `to`), or leave out --delete", escape::path(place))
+                format!("use --target {} (in a plan, `to`), or omit --delete", escape::path(place))
             }
             RestoreRefusal::UnmatchedExcludes(_) => {
-                "correct the pattern or leave it out: a name matches at any depth, /PATH from the top".into()
+                "correct or remove the pattern: a name matches at any depth, /PATH only from the top".into()
             }
         }
     }
@@ -168,7 +168,7 @@ impl ProtectedPaths {
     }
 }
 
-/// `directories`, followed by the paths at which mounts show parts of them.
+/// `directories`, followed by the mount points of their bind-mounted subdirectories.
 pub(super) fn with_bind_mounts(directories: &[PathBuf]) -> Vec<PathBuf> {
     // Without /proc, only whole directories are recognised.
     let mounts = MountTable::read().unwrap_or_default();

@@ -259,7 +259,7 @@ impl RestorePlan {
         self.replaced().map(|number| self.items.path(number))
     }
 
-    /// The whole paths of those that were modified later than the snapshot's versions.
+    /// The full paths of overwritten files that were modified later than the snapshot's versions.
     pub fn overwritten_newer(&self) -> impl Iterator<Item = PathBuf> + '_ {
         self.replaced().filter_map(|number| {
             let path = path_of(at_target(&self.target, &self.items.path(number)));
@@ -268,7 +268,7 @@ impl RestorePlan {
         })
     }
 
-    /// The whole paths of what is deleted because the snapshot lacks it. A directory stands for all that it holds.
+    /// The full paths of entries deleted because they are not in the snapshot. A directory stands for its contents too.
     pub fn deleted(&self) -> impl Iterator<Item = PathBuf> + '_ {
         self.deletions.iter().map(|one| path_of(at_target(&self.target, &one.path(&self.items))))
     }

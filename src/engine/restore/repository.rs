@@ -125,7 +125,7 @@ impl RestoreSource for RepositorySource<'_> {
     }
 
     fn warmth(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
-        self.repository.warmth(&names(packs)).map_err(|error| cold_error("looked at", error))
+        self.repository.warmth(&names(packs)).map_err(|error| cold_error("queried", error))
     }
 
     fn warm_up(&self, packs: &[PackRef], how: WarmUpRequest) -> Result<(), SourceError> {
@@ -143,7 +143,7 @@ impl RestoreSource for RepositorySource<'_> {
     fn chunker(&self) -> Result<Chunker, SourceError> {
         self.repository.repository().chunker().map_err(|error| SourceError {
             kind: ErrorKind::Damage,
-            what: "the repository's chunker cannot be set up".into(),
+            what: "the repository's chunker cannot be initialised".into(),
             source: Some(Box::new(error)),
         })
     }
@@ -156,7 +156,7 @@ fn names(packs: &[PackRef]) -> Vec<PackName> {
 fn cold_error(done: &str, error: StoreError) -> SourceError {
     SourceError {
         kind: error.kind(),
-        what: format!("the packs that it needs cannot be {done}"),
+        what: format!("the required packs cannot be {done}"),
         source: Some(Box::new(error)),
     }
 }

@@ -297,7 +297,7 @@ impl FilesCache {
         DirRecord::decode(record)
     }
 
-    /// Where the entries of the directory `path` lie, for [`FilesCache::seek`].
+    /// The byte range of the entries of the directory `path`, for [`FilesCache::seek`].
     pub(crate) fn entries_of(&self, path: &[u8]) -> Range<usize> {
         self.directory(path).map_or(0..0, |directory| {
             let start = directory.entries.as_ptr().addr() - self.map.as_ptr().addr();
@@ -320,7 +320,7 @@ impl FilesCache {
         }
     }
 
-    /// Gives back the memory of the records read so far; they stay valid.
+    /// Releases the memory of the records read so far; they stay valid.
     pub(crate) fn release(&self) {
         self.resident.store(0, Ordering::Relaxed);
         self.map.release();

@@ -1,6 +1,6 @@
 //! Lists one directory for the walk: the entries to back up, the excluded ones, and the unreadable ones.
 //!
-//! A source that the user named is backed up whatever the rules of another source say. If it lies below an
+//! A source that the user named is backed up whatever the rules of another source say. If it is below an
 //! excluded directory, the directories and links that lead to it are included, and nothing else in them.
 
 use std::collections::VecDeque;
@@ -177,7 +177,7 @@ impl SourceWalk<'_> {
         if self.reserves_attachment_dir && path == b"/" {
             let at = listing.entries.iter().position(|listed| listed.name == DIRECTORY.as_bytes());
             if let Some(listed) = at.map(|at| listing.entries.remove(at)) {
-                let why = "left out, because the snapshot keeps its attachments there; rename or exclude \
+                let why = "skipped, because the snapshot stores its attachments there; rename or exclude \
                            it";
                 scanned.faults.push((listed.name, why.into()));
             }
@@ -186,7 +186,7 @@ impl SourceWalk<'_> {
         if depth + 2 > limits::TREE_DEPTH_MAX {
             for listed in listing.entries.extract_if(.., |listed| listed.stat.kind == FileKind::Dir) {
                 let why = format!(
-                    "left out: a snapshot has at most {} levels of directories",
+                    "skipped: a snapshot can have at most {} levels of directories",
                     limits::TREE_DEPTH_MAX
                 );
                 scanned.faults.push((listed.name, why));

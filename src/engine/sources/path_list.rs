@@ -1,6 +1,6 @@
 //! Lists of sources, as `find` prints them or as people write them.
 //!
-//! A name is taken literally if possible: programs write most lists, and file names may have blanks at either end, or
+//! A name is taken literally if possible: programs write most lists, and file names may have whitespace at either end, or
 //! begin with `#`. Only a line that names no existing file is trimmed, or treated as a comment.
 
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use crate::base::text_decode::{self, EncodingError};
 use crate::sys::exact_path::path_of;
 use crate::sys::home::HomeDir;
 
-/// The longest list. The snapshot's record holds every source, and has a limit itself.
+/// Maximum size of a list. The snapshot's record contains every source, and has its own size limit.
 pub const MAX_BYTES: u64 = 32 << 20;
 
 /// The paths in `list`, which are separated by NULs or by line ends.
@@ -21,7 +21,7 @@ pub fn paths(list: &[u8], home: &HomeDir) -> Result<Vec<PathBuf>, EncodingError>
 }
 
 /// True if the NULs in `list` are halves of UTF-16 characters. Without a byte order mark, `a NUL b NUL` could
-/// be either, so it takes a line feed as well.
+/// be either, so a line feed is required as well.
 fn is_utf16(list: &[u8]) -> bool {
     let has = |unit: &[u8; 2]| list.as_chunks::<2>().0.contains(unit);
     match list {

@@ -60,7 +60,7 @@ pub(crate) struct WalkEntry {
     pub is_source: bool,
 }
 
-/// How an entry is backed up. The rare cases are boxed, for a directory may have millions of entries.
+/// How an entry is backed up. The rare cases are boxed, because a directory may have millions of entries.
 #[derive(Debug)]
 pub(crate) enum WalkAction {
     /// Not a directory.

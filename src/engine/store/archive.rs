@@ -3,7 +3,7 @@
 //! An archive class stores an object cheaply, but reads fail until a readable copy has been requested and
 //! made, which takes minutes to days. The copy expires after the requested number of days. Warm-up requests
 //! cost money, so they are never automatic: the caller plans first, and the user confirms. All request state
-//! lives in the store, so any machine can resume waiting, and nothing is paid for twice.
+//! lives in the store, so any machine can resume waiting, and no request is billed twice.
 
 use std::fmt;
 use std::sync::Arc;

@@ -45,7 +45,7 @@ impl AsOfStore {
         if inner.vault().is_none() {
             return Err(StoreError::Unsupported {
                 location: inner.location(),
-                why: "`--as-of` needs an S3 bucket with versioning".into(),
+                why: "`--as-of` requires an S3 bucket with versioning".into(),
             });
         }
         Ok(Self { inner, time: Some(time), time_text: shown, folders: Arc::default() })
@@ -93,8 +93,8 @@ impl AsOfStore {
 
     fn refuse<'a, T: Send + 'a>(&'a self) -> StoreFuture<'a, T> {
         let why = format!(
-            "the repository is shown as it was at {}, which is read-only; leave out --as-of, or bring that \
-             state back with `lifeboat recover`",
+            "the repository is shown as it was at {}, which is read-only; omit --as-of, or restore that \
+             state with `lifeboat recover`",
             self.time_text
         );
         let error = StoreError::Unsupported { location: self.location(), why };

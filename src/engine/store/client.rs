@@ -4,7 +4,7 @@
 //! first client and stops with their last.
 //!
 //! After an interrupt, operations get a short grace period and are then abandoned: a server that accepts
-//! connections but never answers must not stop a command from exiting.
+//! connections but never responds must not stop a command from exiting.
 
 use std::ops::Range;
 use std::path::Path;
@@ -36,7 +36,7 @@ use crate::store::ssh::ServerCapabilities;
 use crate::store::vault::LockPolicy;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
-/// How long a store may take to answer once the run is interrupted.
+/// How long a store may take to respond once the run is interrupted.
 const INTERRUPT_GRACE: Duration = Duration::from_secs(1);
 /// Assumed upload rate, used to extend the grace period for an upload in progress.
 const UPLOAD_BYTES_PER_SECOND: usize = 4 << 20;
@@ -81,7 +81,7 @@ impl GracePeriod {
     }
 }
 
-/// The right to delete objects. Only a private type of `repo::objects::delete` has it.
+/// Permission to delete objects. Only a private type of `repo::objects::delete` has it.
 pub(crate) trait DeletePermit {}
 
 impl Client {
@@ -253,7 +253,7 @@ impl Client {
         self.block_on(self.store.delete(key))
     }
 
-    /// Tests lose objects on purpose, and need no permit.
+    /// Tests delete objects to simulate loss, and need no permit.
     #[cfg(test)]
     pub(crate) fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
         self.prefetch.invalidate(key);
@@ -355,7 +355,7 @@ impl Client {
         self.backends().iter().filter_map(|backend| backend.archive()?.billing_terms(key)).any(matters)
     }
 
-    /// An underlying directory that `bytes` more would fill, if there is one.
+    /// The location of an underlying directory store that lacks space for another `bytes`, if any.
     pub(crate) fn too_full_for(&self, bytes: u64) -> Option<String> {
         self.backends()
             .iter()
@@ -473,7 +473,7 @@ impl Executor {
         let runtime = Builder::new_multi_thread().worker_threads(2).thread_name("store").enable_all().build();
         let runtime = runtime.map_err(|source| StoreError::Io {
             location: store.location(),
-            key: "its runtime".into(),
+            key: "the async runtime".into(),
             action: "start the threads of",
             source,
         })?;
@@ -499,7 +499,7 @@ impl Drop for Executor {
 
 /// An object being created. Dropping it ends the wait, but the object may still appear.
 #[derive(Debug)]
-#[must_use = "an object is durable only once its Pending was waited for"]
+#[must_use = "an object is durable only once `PendingCreate::wait` has succeeded"]
 pub struct PendingCreate {
     outcome: Receiver<Result<(), StoreError>>,
     done: Option<Result<(), StoreError>>,
@@ -540,7 +540,7 @@ impl PendingCreate {
                 key: self.key.clone(),
                 action: "write",
                 source: io::Error::other(
-                    "the thread that should have written it ended early or could not be started",
+                    "the writer thread exited early or could not be started",
                 ),
             })),
         }

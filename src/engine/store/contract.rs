@@ -17,7 +17,7 @@ const ROUNDS: usize = 12;
 
 /// Checks every observable clause of the contract. `make` returns a new, empty store each time.
 pub fn check_contract(make: impl Fn() -> Arc<dyn Store>) {
-    let new = || Client::new(make()).expect("a client of a new store");
+    let new = || Client::new(make()).expect("creating a client for a new store");
     for check in [
         created_objects_are_readable,
         creating_never_replaces,
@@ -37,7 +37,7 @@ pub fn check_contract(make: impl Fn() -> Arc<dyn Store>) {
 }
 
 pub(crate) fn key(name: &str) -> ObjectKey {
-    ObjectKey::new(name).expect("a valid key of a test")
+    ObjectKey::new(name).expect("a valid test key")
 }
 
 pub(crate) fn body(text: &str) -> Bytes {
@@ -63,12 +63,12 @@ fn creating_never_replaces(client: &Client) {
     let key = key("packs/ab/x");
     client.create(&key, body("first")).expect("creating a new object");
     let again = client.create(&key, body("second"));
-    assert!(matches!(again, Err(StoreError::AlreadyExists { .. })), "a second create must say so: {again:?}");
+    assert!(matches!(again, Err(StoreError::AlreadyExists { .. })), "a second create must return AlreadyExists: {again:?}");
     let refuses = client.has_exclusive_create(&key, &body("first"));
     let has_winner = refuses.expect("trying a second create");
     assert!(
         has_winner || client.store().lacks_exclusive_create(),
-        "racing creates must have one winner, or the store says so"
+        "racing creates must have one winner, or the store must report that it cannot guarantee one"
     );
     assert_eq!(read(client, &key), body("first"), "a refused write must change nothing");
 }
@@ -107,7 +107,7 @@ fn ranges_are_exact(client: &Client) {
 fn size_limits_are_enforced(client: &Client) {
     let key = key("config");
     client.create(&key, body("0123456789")).expect("creating a new object");
-    assert_eq!(client.get_bounded(&key, 10).expect("an object of just the bound"), body("0123456789"));
+    assert_eq!(client.get_bounded(&key, 10).expect("an object exactly at the size limit"), body("0123456789"));
     let got = client.get_bounded(&key, 9);
     assert!(matches!(got, Err(StoreError::TooLarge { size: 10, max: 9, .. })), "{got:?}");
 }
@@ -115,11 +115,11 @@ fn size_limits_are_enforced(client: &Client) {
 fn putting_replaces(client: &Client) {
     let key = key("config");
     for text in ["first", "second, and longer", ""] {
-        client.put(&key, body(text)).expect("writing over whatever stands there");
+        client.put(&key, body(text)).expect("overwriting any existing object");
         assert_eq!(read(client, &key), body(text), "the newest body is read");
-        assert_eq!(client.stat(&key).expect("what was written is there").size, text.len() as u64);
+        assert_eq!(client.stat(&key).expect("the written object exists").size, text.len() as u64);
     }
-    assert_eq!(client.list("").expect("a listing").len(), 1, "one object stands there");
+    assert_eq!(client.list("").expect("a listing").len(), 1, "exactly one object exists");
 }
 
 fn listings_are_complete_and_sorted(client: &Client) {
@@ -152,18 +152,18 @@ fn listings_are_complete_and_sorted(client: &Client) {
     }
     for wrong in ["packs", "/", "../", "packs//", "packs/../"] {
         let list = client.list(wrong);
-        assert!(matches!(list, Err(StoreError::InvalidKey { .. })), "{wrong:?} is no prefix: {list:?}");
+        assert!(matches!(list, Err(StoreError::InvalidKey { .. })), "{wrong:?} is not a valid prefix: {list:?}");
     }
 }
 
 fn delete_is_idempotent(client: &Client) {
     let key = key("packs/00/d");
-    client.delete(&key).expect("deleting what never was");
+    client.delete(&key).expect("deleting an object that never existed");
     client.create(&key, body("1")).expect("creating a new object");
     client.delete(&key).expect("deleting");
-    client.delete(&key).expect("deleting what is gone");
-    assert!(client.get(&key).is_err_and(|error| error.is_not_found()), "what is deleted is not found");
-    assert!(client.list("").expect("a listing").is_empty(), "what is deleted is not listed");
+    client.delete(&key).expect("deleting an already deleted object");
+    assert!(client.get(&key).is_err_and(|error| error.is_not_found()), "a deleted object is not found");
+    assert!(client.list("").expect("a listing").is_empty(), "a deleted object is not listed");
     client.create(&key, body("2")).expect("a deleted key is free again");
     assert_eq!(read(client, &key), body("2"));
     let [other, kept, missing] = ["index/d", "packs/00/e", "packs/01/d"].map(self::key);
@@ -210,7 +210,7 @@ fn one_racing_create_wins(client: &Client) {
         let winners: Vec<usize> = (0..RACERS).filter(|n| results[*n].is_ok()).collect();
         assert_eq!(winners.len(), 1, "exactly one wins, in round {round}: {results:?}");
         for lost in results.iter().filter(|result| result.is_err()) {
-            assert!(matches!(lost, Err(StoreError::AlreadyExists { .. })), "a loser is told so: {lost:?}");
+            assert!(matches!(lost, Err(StoreError::AlreadyExists { .. })), "a loser gets AlreadyExists: {lost:?}");
         }
         let got = read(client, &key);
         assert!(got.starts_with(winners[0].to_string().as_bytes()), "the winner's body stays");
@@ -232,8 +232,8 @@ fn readers_see_whole_objects(client: &Client) {
                     Err(error) => panic!("reading while it is created: {error}"),
                     Ok(got) => {
                         let whole = got.len() == LENGTH && got.iter().all(|byte| *byte == round as u8);
-                        assert!(whole, "{key} was seen before it was whole");
-                        assert_eq!(client.stat(key).expect("what was read is there").size, LENGTH as u64);
+                        assert!(whole, "{key} was visible before it was complete");
+                        assert_eq!(client.stat(key).expect("the object just read exists").size, LENGTH as u64);
                         break;
                     }
                 }
@@ -251,11 +251,11 @@ fn listings_include_stable_objects(client: &Client) {
     race(|n| {
         if n == 0 {
             for _ in 0..ROUNDS {
-                let list = client.list("packs/").expect("listing while others come and go");
+                let list = client.list("packs/").expect("listing during concurrent creates and deletes");
                 let keys: Vec<ObjectKey> = list.into_iter().map(|meta| meta.key).collect();
-                assert!(keys.is_sorted_by(|a, b| a < b), "a listing is sorted and holds each key once");
+                assert!(keys.is_sorted_by(|a, b| a < b), "a listing is sorted and contains each key once");
                 let seen = keys.iter().filter(|key| staying.contains(key)).count();
-                assert_eq!(seen, staying.len(), "a listing holds everything that was there all the time");
+                assert_eq!(seen, staying.len(), "a listing contains every object that existed throughout");
             }
             over.store(true, Ordering::Release);
         }

@@ -109,7 +109,7 @@ impl DirectoryStore {
     pub fn create(path: impl AsRef<Path>) -> Result<Self, StoreError> {
         let path = std::path::absolute(path.as_ref()).unwrap_or_else(|_| path.as_ref().to_owned());
         make_root(&path)
-            .map_err(|error| StoreError::from_io(&path.to_string_lossy(), "the directory", "make", error))?;
+            .map_err(|error| StoreError::from_io(&path.to_string_lossy(), "the directory", "create", error))?;
         Self::open(path)
     }
 }
@@ -183,7 +183,7 @@ impl StoreDirectory {
         }
 
         if path.starts_with(ObjectKind::Parity.prefix()) {
-            // If that fails, the folder is made like any other.
+            // If that fails, the folder is created like any other.
             let _ = self.create_top_dir_elsewhere(ObjectKind::Parity.top_level_name().as_bytes());
         }
         let mut reached = self.root.root().clone();
@@ -244,7 +244,7 @@ impl StoreDirectory {
         let tmp = self.draft_dir(key)?;
         let mut random = [0; 16];
         let filled = SystemRandom::new().fill(&mut random);
-        filled.map_err(|_| tmp.handle().error("name a file in", b"", io::Error::other("no random bytes")))?;
+        filled.map_err(|_| tmp.handle().error("generate a file name in", b"", io::Error::other("no random bytes")))?;
         let draft = format!("{DRAFT}{}", hex::encode(&random));
         let draft = draft.as_bytes();
         let mut file = tmp.create_file(draft)?;
@@ -263,7 +263,7 @@ impl StoreDirectory {
             Ok(())
         });
         if placed.is_err() {
-            // If the draft cannot be removed now, a later `open` sweeps it up.
+            // If the draft cannot be removed now, a later `open` removes it.
             let _ = tmp.unlink(draft);
         }
         placed.and_then(|()| folder.sync())

@@ -1,6 +1,6 @@
 //! An object that is written piece by piece, and appears whole or not at all.
 //!
-//! A local directory takes the pieces as they come. Other stores get the whole object from memory, because a
+//! A local directory receives each piece immediately. Other stores get the whole object from memory, because a
 //! request must announce its length and may have to be repeated.
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -38,7 +38,7 @@ enum DraftBody {
 }
 
 impl ObjectDraft {
-    /// Begins the object `key`. If it must wait in memory, room for `expected_bytes` is set aside.
+    /// Begins the object `key`. If it must be buffered in memory, reserves `expected_bytes`.
     pub(crate) fn begin(client: &Client, key: ObjectKey, expected_bytes: usize) -> Self {
         let spool = client.store().blocking().and_then(|store| store.create_spool(&key));
         // Untouched memory costs nothing.
@@ -74,7 +74,7 @@ impl ObjectDraft {
     pub(crate) fn create_in_background(self, client: &Client, len: u64) -> Result<PendingCreate, StoreError> {
         if self.written_bytes.into_inner() != len {
             let (location, key) = (client.location(), self.key.to_string());
-            let source = io::Error::other("a part of it could not be written");
+            let source = io::Error::other("part of the object could not be written");
             return Err(StoreError::Io { location, key, action: "write", source });
         }
         Ok(match self.body {

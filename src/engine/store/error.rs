@@ -23,7 +23,7 @@ pub enum StoreError {
     /// A create-only write found an existing object, possibly from the caller's own earlier attempt.
     #[error("{location}: {key} already exists")]
     AlreadyExists { location: String, key: String },
-    #[error("{location}: there is no {key}")]
+    #[error("{location}: {key} does not exist")]
     NotFound { location: String, key: String },
     #[error(
         "{location}: {key} ends at byte {size}, but bytes {}..{} were requested: it is truncated",
@@ -36,14 +36,14 @@ pub enum StoreError {
         /// The object's size in bytes, as far as it is known.
         size: u64,
     },
-    #[error("{location}: {key} has {size} bytes, and the limit is {max}: it was damaged or replaced")]
+    #[error("{location}: {key} has {size} bytes, over the limit of {max}: it was damaged or replaced")]
     TooLarge { location: String, key: String, size: u64, max: u64 },
     #[error("{location} is read-only, so {key} cannot be written or deleted; make it writable and run again")]
     ReadOnly { location: String, key: String },
     #[error(
-        "no space left on {location} (while writing {key}); nothing acknowledged is lost; {}\
-         free space, for example with `lifeboat forget` and `lifeboat prune`, and run again",
-        if location.starts_with("s3://") { "raise the bucket's quota for a moment, because even deleting writes a few records; then " } else { "" }
+        "no space left on {location} (while writing {key}); no acknowledged write was lost; {}\
+         free up space, for example with `lifeboat forget` and `lifeboat prune`, and run again",
+        if location.starts_with("s3://") { "raise the bucket's quota temporarily, because even deleting writes a few records; then " } else { "" }
     )]
     Full { location: String, key: String },
     /// This host has exceeded its quota on `lifeboat serve`.
@@ -63,7 +63,7 @@ pub enum StoreError {
     },
     #[error(
         "{location}: {key} is locked until {until} ({mode} mode): nobody can delete it or shorten the lock \
-         before then; a plain delete only hides it, and `lifeboat recover` brings it back"
+         before then; a plain delete only hides it, and `lifeboat recover` restores it"
     )]
     Locked {
         location: String,
@@ -73,12 +73,12 @@ pub enum StoreError {
         mode: &'static str,
     },
     /// The object's path is occupied by an entry that the store did not create.
-    #[error("{location}: {key} is refused: {why}")]
+    #[error("{location}: refusing to use {key}: {why}")]
     Refused { location: String, key: String, why: &'static str },
     #[error("{}", describe(location, key, action, source.kind()))]
     Io { location: String, key: String, action: &'static str, source: io::Error },
     #[error(
-        "{location}: {key} is in cold storage ({class}) and cannot be read before it is warmed up; \
+        "{location}: {key} is in cold storage ({class}) and must be warmed up before it can be read; \
          `lifeboat restore --plan` lists the cold packs, `restore --warm-up` requests them"
     )]
     Cold { location: String, key: String, class: Box<str> },
@@ -99,7 +99,7 @@ pub enum StoreError {
     #[error(transparent)]
     PartialRead(Box<PartialRead>),
     /// Any other error that the server returned.
-    #[error("{location}: cannot {action} {key}: the server answers {code}: {message}")]
+    #[error("{location}: cannot {action} {key}: the server returned {code}: {message}")]
     Service {
         location: String,
         key: String,
@@ -112,17 +112,17 @@ pub enum StoreError {
     },
     #[error("{location}: cannot {action} {key} on enough replicas: {why}")]
     Quorum { location: String, key: String, action: &'static str, why: Box<str> },
-    #[error("{location}: interrupted while waiting for an answer")]
+    #[error("{location}: interrupted while waiting for a response")]
     Interrupted { location: String },
     #[error(
-        "there is no directory or bucket for a repository at {location}; check the path or URL, or make one \
+        "there is no directory or bucket for a repository at {location}; check the path or URL, or create one \
          with `lifeboat init`{}",
         sftp_home_hint(location)
     )]
     NoStore { location: String },
     #[error("{location}: {why}")]
     Unsupported { location: String, why: String },
-    #[error("'{key}' cannot be the name of an object: {why}")]
+    #[error("'{key}' is not a valid object name: {why}")]
     InvalidKey { key: String, why: &'static str },
 }
 
@@ -130,7 +130,7 @@ pub enum StoreError {
 pub struct PartialRead {
     pub cause: StoreError,
     pub received: Bytes,
-    /// The length that the whole answer would have had.
+    /// The length that the whole response would have had.
     pub announced_bytes: u64,
 }
 
@@ -160,7 +160,7 @@ fn quote_server_message(message: &str) -> String {
 fn sftp_home_hint(location: &str) -> String {
     let parts = location.strip_prefix("sftp://").and_then(|rest| rest.split_once('/'));
     let advice = |(machine, path): (&str, &str)| {
-        format!("; below the account's home directory it would be sftp://{machine}/~/{path}")
+        format!("; for a path in the account's home directory, use sftp://{machine}/~/{path}")
     };
     parts.filter(|(_, path)| !path.starts_with('~')).map(advice).unwrap_or_default()
 }
@@ -168,25 +168,25 @@ fn sftp_home_hint(location: &str) -> String {
 /// How to get the permission that is missing.
 fn permission_hint(location: &str) -> String {
     if location.starts_with("ssh://") {
-        return "use a key whose line in authorized_keys has a role that may (`lifeboat man ssh`)".into();
+        return "use a key whose line in authorized_keys has a role that allows this (`lifeboat man ssh`)".into();
     }
     if location.starts_with("sftp://") {
         return "check on the server that the directory belongs to this account".into();
     }
     if !location.starts_with('/') {
-        return "check the permissions of these credentials (`lifeboat store policy` prints what a role \
+        return "check the permissions of these credentials (`lifeboat store policy` prints the permissions that a role \
             needs in a bucket)"
             .into();
     }
     if std::fs::metadata(location).is_ok_and(|stat| is_group_shared(stat.mode())) {
-        // Taking the directory back would lock its group out.
-        return "the directory is shared with a group: run this as a member or as root; if a timer started it, \
-                renew its unit with `lifeboat schedule install`"
+        // Changing the directory's owner would lock its group out.
+        return "the directory is shared with a group: run this as a group member or root; if a timer started it, \
+                regenerate its unit with `lifeboat schedule install`"
             .into();
     }
     let path = quote::for_display(location);
     format!(
-        "it belongs to another user; if the repository is yours, take it back with \
+        "the directory belongs to another user; if the repository is yours, take ownership with \
          `sudo chown -R \"$(id -u):$(id -g)\" {path}`"
     )
 }
@@ -203,7 +203,7 @@ fn describe(location: &str, key: &str, action: &str, why: io::ErrorKind) -> Stri
 }
 
 /// The message for a listing that finds a symlink where a directory should be.
-pub(crate) const SYMLINK_HINT: &str = "it is a symbolic link, and links in a repository are not followed; put the directory \
+pub(crate) const SYMLINK_HINT: &str = "it is a symbolic link, and links in a repository are not followed; move the directory \
                         back, or mount it there with `mount --bind`";
 
 impl StoreError {
@@ -314,7 +314,7 @@ impl StoreError {
             Some(Errno::LOOP) => StoreError::Refused {
                 location,
                 key,
-                why: "a symbolic link is in the way, and links are not followed",
+                why: "its path contains a symbolic link, and links are not followed",
             },
             _ => StoreError::Io { location, key, action, source },
         }

@@ -79,7 +79,7 @@ pub fn is_junk_file(name: &str) -> bool {
     is_junk_folder(name) || windows.iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
-/// Like [`is_junk_file`], without the names that a host could have.
+/// Like [`is_junk_file`], but excludes names that could be host names.
 pub(crate) fn is_junk_folder(name: &str) -> bool {
     const NAMES: &str = ".DS_Store .AppleDouble .AppleDB .AppleDesktop .localized .fseventsd .Spotlight-V100 \
         .TemporaryItems .DocumentRevisions-V100 .VolumeIcon.icns .apdisk .metadata_never_index __MACOSX \
@@ -93,7 +93,7 @@ pub(crate) fn is_junk_folder(name: &str) -> bool {
 pub fn check_prefix(prefix: &str) -> Result<(), StoreError> {
     let why = match prefix.strip_suffix('/') {
         None if prefix.is_empty() => None,
-        None => Some("a prefix ends in '/'"),
+        None => Some("a prefix must end in '/'"),
         Some(path) => validation_error(path),
     };
     match why {
@@ -117,7 +117,7 @@ fn segment_error(segment: &str) -> Option<&'static str> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._@:+-".contains(&byte);
     match segment {
         "" => Some("it has an empty segment"),
-        "." | ".." => Some("it has a segment '.' or '..'"),
+        "." | ".." => Some("it has a '.' or '..' segment"),
         _ if segment.len() > SEGMENT_MAX_BYTES => Some("a segment is longer than 255 bytes"),
         _ if !segment.bytes().all(allowed) => Some("it may contain only A-Z a-z 0-9 . _ @ : + - and /"),
         _ => None,

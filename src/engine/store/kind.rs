@@ -16,7 +16,7 @@ macro_rules! kinds {
         impl ObjectKind {
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
-            /// How the keys of this kind begin: a folder with its slash, or the whole key.
+            /// The key prefix of this kind: a folder with its trailing slash, or a complete key.
             pub const fn prefix(self) -> &'static str {
                 match self {
                     $(Self::$name => $prefix,)*
@@ -26,7 +26,7 @@ macro_rules! kinds {
     };
 }
 
-// The first prefix that fits decides.
+// The first matching prefix wins.
 kinds! {
     Config = "config",
     Generation = "keys/generations/",
@@ -43,7 +43,7 @@ kinds! {
     Evidence = "evidence/",
     /// A runbook, or a host's published configuration or plan.
     Runbook = "runbooks/",
-    /// A file of a database's log.
+    /// An archived database log file, such as a WAL segment.
     Log = "wal/",
     Probe = "probe/",
     /// An object that a repair has replaced.
@@ -74,7 +74,7 @@ pub enum LockCoverage {
     Never,
 }
 
-/// The order in which objects are copied or brought back: each comes after those that it refers to.
+/// The order in which objects are copied or undeleted: each comes after the objects that it refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CopyOrder {
     Contents,
@@ -92,7 +92,7 @@ pub enum CopyOrder {
 pub enum SidecarKind {
     /// A copy, on every store.
     Spare,
-    /// Parity, where that is switched on.
+    /// Parity, if it is enabled.
     Parity,
 }
 
@@ -185,7 +185,7 @@ impl ObjectKind {
         self.prefix().split('/').next().unwrap_or_default()
     }
 
-    /// The pattern for all keys of this kind, in which a final `*` stands for any ending.
+    /// The pattern for all keys of this kind, in which a final `*` matches any suffix.
     pub fn pattern(self) -> String {
         if self == Self::Config { self.prefix().to_owned() } else { format!("{}*", self.prefix()) }
     }

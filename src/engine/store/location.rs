@@ -26,7 +26,7 @@ pub enum StoreLocation {
 /// The accepted address forms, for prompts.
 pub const ADDRESS_FORMS: &str = "a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
 
-/// The kind of store that an address or a store's `location` begins with, even if the rest of it is wrong.
+/// The scheme of an address or of a store's `location`. Recognised even if the rest is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scheme {
     Directory,
@@ -65,7 +65,7 @@ pub struct AccessKey {
     pub location: String,
     /// The heading of its section in a file of credentials.
     pub profile: String,
-    /// The lines of that section; `None` if this process has only a key that expires.
+    /// The lines of that section; `None` if this process has only temporary credentials.
     pub lines: Option<SecretText>,
 }
 
@@ -112,10 +112,10 @@ pub fn bucket_options(url: &str) -> impl Iterator<Item = (&str, &str)> {
 /// Parses `url`; `Unsupported` if it is not a valid location.
 pub fn parse(url: &str) -> Result<StoreLocation, StoreError> {
     let parsed = match url.split_once("://") {
-        _ if url.is_empty() => Err("the address of the repository is empty".into()),
+        _ if url.is_empty() => Err("the repository address is empty".into()),
         Some(("file", rest)) => file_url_path(rest)
             .map(StoreLocation::Directory)
-            .ok_or_else(|| "a file URL has the form file:///absolute/path, on this machine".into()),
+            .ok_or_else(|| "a file URL must refer to this machine, in the form file:///absolute/path".into()),
         Some(("s3", rest)) => S3Options::parse(rest).map(|options| StoreLocation::S3(Box::new(options))),
         _ => match SshAddress::parse(url) {
             Some(address) => address.map(|address| StoreLocation::Ssh(Box::new(address))),
@@ -126,7 +126,7 @@ pub fn parse(url: &str) -> Result<StoreLocation, StoreError> {
     match parsed {
         // The reason may quote any part of the address.
         Err(_) if location != url => {
-            parse(&location).and(Err(StoreError::Unsupported { location, why: "it holds a password".into() }))
+            parse(&location).and(Err(StoreError::Unsupported { location, why: "the address must not contain a password".into() }))
         }
         parsed => parsed.map_err(|why| StoreError::Unsupported { location, why }),
     }

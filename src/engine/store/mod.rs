@@ -70,7 +70,7 @@ use crate::store::ssh::ServerCapabilities;
 use crate::store::ssh::address::{SshAddress, SshProtocol};
 use crate::store::vault::Vault;
 
-/// S3 accepts 1,000 keys, but some servers delete them one by one before they answer.
+/// S3 accepts 1,000 keys, but some servers delete them one by one before they respond.
 pub(crate) const DELETE_BATCH_MAX: usize = 250;
 
 pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;

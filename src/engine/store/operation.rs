@@ -17,7 +17,7 @@ impl StoreOperation {
             StoreOperation::Create => "create",
             StoreOperation::Put => "write",
             StoreOperation::Get | StoreOperation::GetRange => "read",
-            StoreOperation::Stat => "look at",
+            StoreOperation::Stat => "stat",
             StoreOperation::List => "list",
             StoreOperation::Delete => "delete",
         }

@@ -19,13 +19,13 @@ pub struct StoreOptions {
     /// Limits that replace these two at certain times.
     pub schedule: Option<BandwidthSchedule>,
     pub connections_max: usize,
-    /// How long one attempt may take, in addition to the time for its bytes.
+    /// How long one attempt may take, in addition to the expected transfer time.
     pub attempt_limit: Duration,
     /// Attempts per operation, including the first. By default only `retry_deadline` ends them.
     pub attempts: u32,
     /// No retry starts later than this after the first attempt, except the first few.
     pub retry_deadline: Duration,
-    /// How long to retry a store that has never answered: it may be misspelled, or down.
+    /// How long to retry a store that has never responded: it may be misspelled, or down.
     pub first_answer_limit: Duration,
     /// The upper bound of the first wait between two attempts; it doubles each time.
     pub first_wait: Duration,
@@ -109,7 +109,7 @@ pub struct RateLimits {
     pub download: Option<u64>,
 }
 
-/// Gives the limits for the present time of day: `None` for the usual one, and 0 for no limit.
+/// Returns the limits for the current time of day: `None` for the default limit, and 0 for no limit.
 #[derive(Clone)]
 pub struct BandwidthSchedule(pub Arc<dyn Fn() -> RateLimits + Send + Sync>);
 

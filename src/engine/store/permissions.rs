@@ -24,7 +24,7 @@ pub struct ObjectGrant {
     /// Says what the grant is for; a policy's `Sid`.
     pub name: &'static str,
     pub action: ObjectAction,
-    /// Keys; a final `*` stands for any ending.
+    /// Key patterns; a trailing `*` matches any suffix.
     pub keys: Vec<String>,
 }
 

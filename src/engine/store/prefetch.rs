@@ -21,7 +21,7 @@ const AGE_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PrefetchRequest {
-    /// An object of at most so many bytes.
+    /// An object's key and its maximum size in bytes.
     Get(ObjectKey, u64),
     Stat(ObjectKey),
     List(String),

@@ -90,7 +90,7 @@ fn check_read_after_write(
     body: &Bytes,
 ) -> Result<Option<&'static str>, StoreError> {
     if client.get_bounded(key, 2 * BODY_BYTES)? != *body {
-        return Ok(Some("what is read differs from what was written"));
+        return Ok(Some("the data read differs from the data written"));
     }
     let is_listed = client.list(&format!("{}/", key.split().0))?.iter().any(|meta| meta.key == *key);
     let is_known = client.stat(key)?.size == BODY_BYTES;
@@ -101,13 +101,13 @@ fn check_ranges(client: &Client, key: &ObjectKey, body: &Bytes) -> Result<Option
     for (from, to) in [(0, 1), (17, 4711), (BODY_BYTES - 1, BODY_BYTES)] {
         // The casts are lossless: both offsets are within the body.
         if client.get_range(key, from..to)? != body[from as usize..to as usize] {
-            return Ok(Some("a range differs from what was written"));
+            return Ok(Some("a ranged read differs from the data written"));
         }
     }
     match client.get_range(key, BODY_BYTES - 1..BODY_BYTES + 1) {
         Err(StoreError::ShortRead { .. }) => Ok(None),
         Err(error) => Err(error),
-        Ok(_) => Ok(Some("bytes beyond the end were returned")),
+        Ok(_) => Ok(Some("a read returned bytes past the end of the object")),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Replaces data that does not verify with a good copy from another replica.
 //!
-//! The caller knows whether a body is good, and passes in the test.
+//! The caller supplies the function that verifies a body.
 
 use bytes::Bytes;
 

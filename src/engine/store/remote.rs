@@ -69,7 +69,7 @@ struct RequestSpec {
     action: StoreOperation,
     key: String,
     sent_bytes: u64,
-    /// Bytes charged to the download limit in advance, so that concurrent reads take turns.
+    /// Bytes charged to the download limit in advance, so that concurrent reads share the bandwidth.
     expected_bytes: u64,
     limit: Duration,
 }
@@ -138,7 +138,7 @@ impl RemoteStore {
         }
         let limit = tries.limit(spec);
         let result = with_timeout(&*self.clock, limit, operation).await.unwrap_or_else(|| {
-            let why = format!("no answer within {} s", limit.as_secs_f32().ceil());
+            let why = format!("no response within {} s", limit.as_secs_f32().ceil());
             let source = io::Error::new(io::ErrorKind::TimedOut, why);
             let (location, key) = (self.location(), spec.key.clone());
             Err(StoreError::Io { location, key, action: spec.action.as_str(), source })
@@ -176,7 +176,7 @@ impl RemoteStore {
         }))
     }
 
-    /// Runs `work`, and notifies the user if the store's first answer is slow to arrive.
+    /// Runs `work`, and notifies the user if the store's first response is slow to arrive.
     fn notify_if_slow<'a, T: Send + 'a>(&'a self, mut work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
         if self.has_answered.load(Ordering::Relaxed) {
             return work;
@@ -186,13 +186,13 @@ impl RemoteStore {
                 return done;
             }
             if !self.has_answered.load(Ordering::Relaxed) {
-                self.notify(|| format!("waiting for {}, which has not answered yet", self.location()));
+                self.notify(|| format!("waiting for {}, which has not responded yet", self.location()));
             }
             work.await
         })
     }
 
-    /// Notifies the user, at most once until the store answers again.
+    /// Notifies the user, at most once until the store responds again.
     fn notify(&self, text: impl FnOnce() -> String) {
         if let Some(notice) =
             self.tuning.notice.as_ref().filter(|_| !self.has_notified.swap(true, Ordering::Relaxed))
@@ -223,7 +223,7 @@ impl RemoteStore {
                 }
                 Err(StoreError::TooLarge { .. }) => return Ok(ReadBack::Different),
                 Err(StoreError::NotFound { .. }) => return Ok(ReadBack::Missing),
-                // Credentials that may add a pack may lack the right to read it.
+                // Credentials that may add a pack may lack permission to read it.
                 Err(StoreError::Denied { .. }) if !key.is_contested() => {
                     match self.confirm_by_listing(key, size).await {
                         Ok(found) => return Ok(found),

@@ -30,7 +30,7 @@ const PLACEHOLDERS_MIN: u64 = 32;
 /// Placeholders beyond the minimum are for the backup that follows a `prune` which has freed only a few large files.
 const PLACEHOLDERS_MAX: u64 = 64;
 
-/// How much of the reserve is made even if that fills the disk.
+/// How much of the reserve is created even if that fills the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReserveMinimum {
     Nothing,
@@ -104,7 +104,7 @@ fn create_reserve_file(tmp: &TargetDir, sharing: &SharingPolicy) {
     let _ = file.sync_data();
 }
 
-/// Whether the directory `location` can take `bytes`, and still leave room to make the reserve. True if unknown.
+/// Whether the directory `location` can take `bytes`, and still leave room to create the reserve. True if unknown.
 pub(crate) fn leaves_room(location: &Path, bytes: u64) -> bool {
     !space::free(location)
         .is_ok_and(|free| free.bytes < bytes.saturating_add(FREE_SPACE_FACTOR * BYTES as u64))

@@ -58,7 +58,7 @@ impl Client {
         let (mut at, mut has_read, mut is_in_dead_stretch) = (offset, false, false);
         while at < end {
             let next = end.min((at / step + 1) * step);
-            // A long stretch of bad sectors is crossed with one try for every 64 KiB.
+            // In a long run of bad sectors, try only one read per 64 KiB.
             let is_dead = is_in_dead_stretch && !self.read_around_errors(key, next - 1, &mut [0])?;
             let part = &mut buffer[(at - offset) as usize..(next - offset) as usize];
             let is_read = !is_dead && self.read_around_errors(key, at, part)?;

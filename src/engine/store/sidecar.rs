@@ -22,7 +22,7 @@ use crate::store::kind::{ObjectKind, SidecarKind};
 
 pub const PREFIX: &str = ObjectKind::Parity.prefix();
 /// What to do about a store that denies sidecars.
-pub const REFUSAL_HINT: &str = "update Lifeboat on the server, or renew the bucket's policy with `lifeboat \
+pub const REFUSAL_HINT: &str = "update Lifeboat on the server, or regenerate the bucket's policy with `lifeboat \
     store policy`; then run `lifeboat repair`";
 
 /// The key of the sidecar of `object`; `None` if its kind has none.

@@ -22,12 +22,12 @@ pub fn explain(text: &str) -> Option<String> {
         matches!(text.as_bytes(), [letter, b':', b'/' | b'\\', ..] if letter.is_ascii_alphabetic());
     if text.starts_with("\\\\") || is_drive {
         return Some(
-            "this is a Windows path; mount the share, and give the directory it is mounted on".into(),
+            "this is a Windows path; mount the share, and specify its mount point".into(),
         );
     }
     if text.starts_with('~') {
         return Some(
-            "`~` is not expanded here; write out the home directory, or ./~ for a directory of that name"
+            "`~` is not expanded here; use the full path of the home directory, or ./~ for a directory of that name"
                 .into(),
         );
     }
@@ -53,7 +53,7 @@ fn scheme_hint(scheme: &str, rest: &str) -> Option<String> {
         "arn" => s3_hint(rest.rsplit(':').next().unwrap_or_default()),
         "http" | "https" if S3_HOSTS.iter().any(|end| host(address).ends_with(end)) => s3_hint(address),
         "http" | "https" => format!(
-            "a web address alone is not enough; for a bucket on that server write \
+            "a web address alone is not enough; for a bucket on that server, use \
             s3://BUCKET/PREFIX?endpoint={}://{}",
             scheme.to_ascii_lowercase(),
             host(address)
@@ -65,21 +65,21 @@ fn scheme_hint(scheme: &str, rest: &str) -> Option<String> {
         }
         "swift" => s3_compatible_hint("OpenStack Swift", address, "https://SERVER"),
         "azure" | "azblob" | "az" | "abfs" | "abfss" | "wasb" | "wasbs" => {
-            "Azure Blob Storage is not supported; mount the container with blobfuse2 and give that \
-             directory, or use a service that speaks S3"
+            "Azure Blob Storage is not supported; mount the container with blobfuse2 and specify that \
+             directory, or use an S3-compatible service"
                 .into()
         }
         "rclone" => {
-            format!("rclone remotes are not supported; run `rclone mount {address} DIR` and give DIR")
+            format!("rclone remotes are not supported; run `rclone mount {address} DIR` and specify DIR")
         }
-        "rest" => "restic's REST server is not supported; to import from it, give its directory, as in \
-             sftp:HOST:PATH; for new backups, `lifeboat man ssh` has a server that does the same"
+        "rest" => "restic's REST server is not supported; to import from it, specify its directory, as in \
+             sftp:HOST:PATH; for new backups, `lifeboat man ssh` describes an equivalent server"
             .into(),
         "webdav" | "webdavs" | "dav" | "davs" | "ftp" | "ftps" | "smb" | "cifs" | "nfs" | "afp" => {
-            format!("{scheme} is not supported; mount it, and give the directory it is mounted on")
+            format!("{scheme} is not supported; mount it, and specify the mount point")
         }
         "file" | "local" | "dir" | "path" | "filesystem" => {
-            format!("for a directory, write its path alone: {rest}")
+            format!("for a directory, specify only its path: {rest}")
         }
         _ => return None,
     })
@@ -96,7 +96,7 @@ fn s3_hint(rest: &str) -> String {
         || S3_HOSTS.iter().any(|end| server.ends_with(end));
     if !names_server {
         return format!(
-            "an S3 bucket is written s3://{}",
+            "for an S3 bucket, use s3://{}",
             if address.is_empty() { "BUCKET/PREFIX" } else { address }
         );
     }
@@ -104,14 +104,14 @@ fn s3_hint(rest: &str) -> String {
     let bucket = if path.is_empty() { "BUCKET/PREFIX" } else { path };
     let region = server.strip_suffix(".amazonaws.com").map(|host| host.trim_start_matches("s3"));
     match region {
-        Some("") => format!("an S3 bucket is written s3://{bucket}"),
+        Some("") => format!("for an S3 bucket, use s3://{bucket}"),
         Some(region) if region.starts_with(['.', '-']) => {
-            format!("an S3 bucket is written s3://{bucket}?region={}", &region[1..])
+            format!("for an S3 bucket, use s3://{bucket}?region={}", &region[1..])
         }
-        Some(_) => "an S3 bucket is written s3://BUCKET/PREFIX".into(),
+        Some(_) => "for an S3 bucket, use s3://BUCKET/PREFIX".into(),
         None => {
             let scheme = if scheme.is_empty() { "https" } else { scheme };
-            format!("a bucket on that server is written s3://{bucket}?endpoint={scheme}://{server}")
+            format!("for a bucket on that server, use s3://{bucket}?endpoint={scheme}://{server}")
         }
     }
 }
@@ -120,7 +120,7 @@ fn s3_hint(rest: &str) -> String {
 fn s3_compatible_hint(service: &str, address: &str, endpoint: &str) -> String {
     let address = address.replacen(':', "/", 1).replace("//", "/");
     let address = if address.is_empty() { "BUCKET" } else { address.trim_end_matches('/') };
-    format!("{service} is reached through its S3 interface: s3://{address}?endpoint={endpoint}")
+    format!("for {service}, use its S3 interface: s3://{address}?endpoint={endpoint}")
 }
 
 /// Advice for `[USER@]HOST:PATH`, `[USER@]HOST[:PORT]/PATH`, or any other first component with a colon.
@@ -134,8 +134,8 @@ fn sftp_hint(address: &str) -> String {
         _ => format!("{}/{}", machine.trim_end_matches(':'), path.trim_start_matches('/')),
     };
     format!(
-        "a directory on another machine is written sftp://{url}; a local directory with a colon in its name is \
-        written ./NAME"
+        "for a directory on another machine, use sftp://{url}; for a local directory with a colon in its name, \
+        use ./NAME"
     )
 }
 
@@ -172,7 +172,7 @@ mod tests {
             ("rest:http://host:8000/", "REST server is not supported"),
             ("azure:c:/", "Azure"),
             ("webdav://h/x", "mount it"),
-            ("local:/x", "its path alone: /x"),
+            ("local:/x", "only its path: /x"),
             ("C:\\backup", "Windows"),
             ("C:/backup", "Windows"),
             ("\\\\server\\share", "Windows"),

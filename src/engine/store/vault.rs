@@ -3,7 +3,7 @@
 //!
 //! In a versioned bucket, a delete hides an object behind a *marker*, and an overwrite hides the old version;
 //! both remain until somebody deletes the version itself. *Retention* (S3 Object Lock) prevents that until a
-//! given time: in governance mode for everybody without the right to bypass it, in compliance mode for
+//! given time: in governance mode for everybody without permission to bypass it, in compliance mode for
 //! everybody. The request that writes an object also sets its retention, so that no writer forgets it.
 //!
 //! `store::kind` says which objects are locked. A bucket's default retention may lock the others too, which
@@ -179,7 +179,7 @@ pub(crate) fn with_vault<'a, T: Send + 'a>(
     match store.vault() {
         Some(vault) => ask(vault),
         None => {
-            let why = "this needs an S3 bucket with versioning".into();
+            let why = "this operation requires an S3 bucket with versioning".into();
             Box::pin(ready(Err(StoreError::Unsupported { location: store.location(), why })))
         }
     }

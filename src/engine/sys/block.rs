@@ -87,7 +87,7 @@ impl BlockDevice {
         self.file.write_all_at(bytes, offset).map_err(self.failed("write"))
     }
 
-    /// Makes `range` read as zeros. A thin volume gets the space back, if it can promise zeros for it.
+    /// Makes `range` read as zeros. A thin volume reclaims the space if it guarantees that reads return zeros.
     pub(crate) fn write_zeros(&self, range: Range<u64>) -> SysResult<()> {
         static ZEROS: [u8; 1 << 20] = [0; 1 << 20];
         let punch = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
@@ -116,7 +116,7 @@ impl BlockDevice {
         Some(field(6)?.wrapping_add(field(13).unwrap_or(0)))
     }
 
-    /// The other processes that have the device open for writing, as far as we may see them.
+    /// The other processes that have the device open for writing, as far as our permissions show.
     pub(crate) fn writers(&self) -> Vec<String> {
         let number = rustix::fs::makedev(self.stat.rdev.0, self.stat.rdev.1);
         // A descriptor's link has the mode in which it was opened.
@@ -136,7 +136,7 @@ fn sys_directory((major, minor): (u32, u32)) -> PathBuf {
     format!("/sys/dev/block/{major}:{minor}").into()
 }
 
-/// What is known of the device `number` at `path`. Of a partition, that is only its name and size.
+/// Describes the device `number` at `path`. For a partition, only the name and size are known.
 fn describe(path: &Path, number: (u32, u32), size_bytes: u64) -> DiskInfo {
     let directory = fs::canonicalize(sys_directory(number)).unwrap_or_default();
     let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();

@@ -1,6 +1,6 @@
 //! Shared support for child processes: environment, exit status and captured output.
 //!
-//! `command` runs a program to completion; `dialogue` streams its output.
+//! `command` runs a program to completion; `child_session` streams its output.
 
 use std::ffi::OsString;
 use std::fmt;

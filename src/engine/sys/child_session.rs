@@ -147,7 +147,7 @@ impl ChildSession {
 
     fn ended_early(&mut self) -> io::Error {
         match self.end() {
-            Ok(()) => self.failure("ended too early"),
+            Ok(()) => self.failure("exited too early"),
             Err(error) => error,
         }
     }
@@ -294,7 +294,7 @@ mod tests {
             .next_line()
             .and_then(|_| start("echo bye >&2").next_line())
             .unwrap_err();
-        assert_eq!(error.to_string(), "/bin/sh ended too early: bye");
+        assert_eq!(error.to_string(), "/bin/sh exited too early: bye");
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! children, gets SIGTERM and, after a grace period, SIGKILL. Background processes that outlive the program
 //! are left alone and not waited for.
 //!
-//! Left out: shells (callers use `sh -c`), and input that depends on the output (`dialogue`).
+//! Left out: shells (callers use `sh -c`), and input that depends on the output (`child_session`).
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -95,7 +95,7 @@ impl CommandOutput {
     pub fn describe(&self) -> String {
         let what = match self.kill_reason {
             Some(KillReason::TimedOut) => {
-                format!("was stopped after {:.1} s, its time limit", self.elapsed.as_secs_f64())
+                format!("exceeded its time limit and was stopped after {:.1} s", self.elapsed.as_secs_f64())
             }
             Some(KillReason::Interrupted) => "was interrupted".to_owned(),
             None => self.exit.to_string(),

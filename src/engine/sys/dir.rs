@@ -146,7 +146,7 @@ impl DirHandle {
     }
 
     pub fn stat(&self) -> SysResult<Stat> {
-        Stat::of_fd(self).map_err(|error| SysError::new("look at", self.path(), error))
+        Stat::of_fd(self).map_err(|error| SysError::new("stat", self.path(), error))
     }
 
     /// The capabilities of this directory's file system.
@@ -199,7 +199,7 @@ impl DirHandle {
     pub fn stat_child(&self, name: &[u8]) -> SysResult<Stat> {
         check_name(name)
             .and_then(|()| Stat::of_child(self, name))
-            .map_err(|error| self.error("look at", name, error))
+            .map_err(|error| self.error("stat", name, error))
     }
 
     /// Opens `name` for reading, without following a link or waiting for a pipe's writer. If the system
@@ -228,7 +228,7 @@ impl DirHandle {
     /// Opens the regular file `name` for reading, with its metadata after opening; anything else is an error.
     pub fn open_regular_child(&self, name: &[u8]) -> SysResult<(File, Stat)> {
         let file = self.open_file_child(name)?;
-        let stat = Stat::of_fd(&file).map_err(|error| self.error("look at", name, error))?;
+        let stat = Stat::of_fd(&file).map_err(|error| self.error("stat", name, error))?;
         if stat.kind != FileKind::File {
             let source = io::Error::new(io::ErrorKind::InvalidInput, "it is no longer a regular file");
             return Err(self.error("open", name, source));

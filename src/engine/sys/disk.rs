@@ -255,7 +255,7 @@ pub fn image_length(path: &Path) -> SysResult<Option<u64>> {
             Err(SysError::at("use as a disk image", path, error))
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(SysError::at("look at", path, error)),
+        Err(error) => Err(SysError::at("stat", path, error)),
     }
 }
 

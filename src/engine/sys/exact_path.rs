@@ -1,7 +1,7 @@
 //! Paths in formats that hold only text, such as JSON and TOML, without losing a byte.
 //!
 //! A path that is valid UTF-8 is written as it is. Any other is written as `escaped:` and the form of
-//! [`show_path`]. That is no absolute path, so a program that does not know the form refuses it.
+//! [`show_path`]. That is not an absolute path, so a program that does not know the form refuses it.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -49,7 +49,7 @@ pub(crate) fn unescape(text: &str) -> Option<PathBuf> {
     text.strip_prefix(ESCAPED).map(parse_escaped)
 }
 
-/// The inverse of [`show_path`]. A backslash that begins no escape stands for itself.
+/// The inverse of [`show_path`]. A backslash that starts no escape sequence is literal.
 pub fn parse_escaped(shown: &str) -> PathBuf {
     let digit = |byte: &u8| char::from(*byte).to_digit(16);
     let (mut path, mut rest) = (Vec::with_capacity(shown.len()), shown.as_bytes());

@@ -127,7 +127,7 @@ pub fn create_private_dir(path: &Path) -> SysResult<()> {
         }
         if is_world_writable || fs::metadata(&prefix)?.uid() != rustix::process::geteuid().as_raw() {
             let text =
-                if is_world_writable { "every user may write there" } else { "it belongs to another user" };
+                if is_world_writable { "it is world-writable" } else { "it belongs to another user" };
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
         }
         Ok(())
@@ -177,7 +177,7 @@ fn open_trusted(path: &Path) -> io::Result<File> {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file"));
     }
     if !is_trusted(found.uid()) || found.mode() & 0o022 != 0 {
-        return Err(io::Error::new(io::ErrorKind::PermissionDenied, "another user may write it"));
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, "it is writable by another user"));
     }
     Ok(file)
 }

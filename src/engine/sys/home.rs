@@ -20,7 +20,7 @@ impl HomeDir {
         Self(variable.map(PathBuf::from))
     }
 
-    /// The directory that the first name of a path stands for, if it is `~`, `~USER`, `$HOME` or `${HOME}`.
+    /// The directory that the first component of a path expands to, if it is `~`, `~USER`, `$HOME` or `${HOME}`.
     pub(crate) fn lookup(&self, first: &str) -> Option<PathBuf> {
         let of = |user: &str| account(user).filter(|it| !it.home.is_empty()).map(|it| PathBuf::from(it.home));
         match first {
@@ -31,7 +31,7 @@ impl HomeDir {
         }
     }
 
-    /// `path` with the home directory written out; `None` if it does not begin with one.
+    /// `path` with the home directory expanded; `None` if it does not begin with one.
     fn expand(&self, path: &Path) -> Option<PathBuf> {
         let bytes = path.as_os_str().as_bytes();
         let (first, rest) =

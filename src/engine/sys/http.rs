@@ -137,12 +137,12 @@ impl HttpResponse {
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
     /// The request or the options are invalid.
-    #[error("the request to {place} cannot be made: {why}")]
+    #[error("cannot send the request to {place}: {why}")]
     Request { place: String, why: String },
     /// The certificate file cannot be used.
     #[error("cannot load certificates from {}: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     Certificates { path: PathBuf, why: String },
-    #[error("the host of {place} is not found: {why}")]
+    #[error("cannot resolve the host of {place}: {why}")]
     Resolve { place: String, why: String },
     #[error("cannot connect to {place}: {why}")]
     Connect { place: String, why: String },
@@ -157,7 +157,7 @@ pub enum HttpError {
         is_connected: bool,
     },
     /// The connection ended before a response came, or the response is invalid.
-    #[error("{place} accepted the request but gave no answer: {why}")]
+    #[error("{place} accepted the request but sent no valid response: {why}")]
     Lost {
         place: String,
         /// How the connection ended, or what came instead of a response.
@@ -166,7 +166,7 @@ pub enum HttpError {
 }
 
 fn late(is_connected: bool, limit: Duration) -> String {
-    let what = if is_connected { "has not answered" } else { "cannot be reached" };
+    let what = if is_connected { "did not respond" } else { "cannot be reached" };
     format!("{what} within {} s", limit.as_secs_f64())
 }
 
@@ -216,10 +216,10 @@ impl HttpClient {
         let wrong = |why: String| HttpError::Request { place: place.clone(), why };
         let uri: Uri = request.url.parse().map_err(|_| wrong("its URL is invalid".into()))?;
         if !matches!(uri.scheme_str(), Some("http" | "https")) {
-            return Err(wrong("its URL begins neither with http:// nor with https://".into()));
+            return Err(wrong("its URL must begin with http:// or https://".into()));
         }
         let method = Method::from_bytes(request.method.as_bytes())
-            .map_err(|_| wrong(format!("`{}` is not a method", show_path(request.method.as_bytes()))))?;
+            .map_err(|_| wrong(format!("`{}` is not a valid HTTP method", show_path(request.method.as_bytes()))))?;
         let bare = request.body.is_empty()
             && matches!(
                 method,
@@ -283,7 +283,7 @@ impl HttpClient {
                 HttpError::Resolve { place, why: inner.to_string() }
             }
             Error::Io(error) if !is_connected => HttpError::Connect { place, why: error.to_string() },
-            Error::ConnectionFailed => HttpError::Connect { place, why: "no address answers".into() },
+            Error::ConnectionFailed => HttpError::Connect { place, why: "no address is reachable".into() },
             Error::ConnectProxyFailed(_) => {
                 HttpError::Connect { place, why: "the proxy refuses to connect".into() }
             }
@@ -348,7 +348,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, HttpError> {
     let bytes = read_pem(path, CERTIFICATES_MAX_BYTES).map_err(read)?;
     let mut found = Vec::new();
     for item in parse_pem(&bytes) {
-        match item.map_err(|_| failed("it is not PEM".into()))? {
+        match item.map_err(|_| failed("the file is not valid PEM".into()))? {
             PemItem::Certificate(one) => found.push(one),
             _ => continue,
         }
@@ -372,7 +372,7 @@ fn tls_failure_reason(error: &Error) -> Option<String> {
         rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer) => {
             "its certificate was not issued by a trusted authority".into()
         }
-        rustls::Error::InvalidMessage(_) => "it does not speak TLS".into(),
+        rustls::Error::InvalidMessage(_) => "the server does not speak TLS".into(),
         other => other.to_string(),
     })
 }

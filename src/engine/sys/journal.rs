@@ -235,12 +235,12 @@ fn parse(text: &[u8], previous: &LineHash, number: u64) -> Result<(JournalRecord
     }
     let mut object = hashed.to_vec();
     object.push(b'}');
-    let line: JournalLine<'_> = serde_json::from_slice(&object).map_err(|_| "is not a line of a journal")?;
+    let line: JournalLine<'_> = serde_json::from_slice(&object).map_err(|_| "is not a valid journal record")?;
     if line.seq != number {
         return Err("has the wrong sequence number: lines were dropped, added or moved");
     }
     if hex::decode::<HASH_BYTES>(line.prev).as_ref() != Some(previous) {
-        return Err("does not follow the line before it");
+        return Err("does not match the hash of the previous line");
     }
     Ok((JournalRecord { sequence: line.seq, time: line.time, body: line.body.to_owned() }, hash))
 }

@@ -20,7 +20,7 @@ pub fn default_limit_bytes() -> u64 {
     (machine_bytes / 4).min(cgroup_limit_bytes(Path::new(CGROUP_ROOT), &own) / 4 * 3)
 }
 
-/// The lowest limit of the groups `own`, as /proc/self/cgroup lists them, and of those above them.
+/// The lowest limit among the cgroups in `own` (the contents of /proc/self/cgroup) and their ancestors.
 fn cgroup_limit_bytes(mounted: &Path, own: &str) -> u64 {
     let mut lowest = u64::MAX;
     for (controllers, group) in own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':')) {

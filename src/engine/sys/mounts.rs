@@ -204,7 +204,7 @@ impl MountEntry {
 }
 
 /// Makes everything written at or below `directory` durable: on its own file system, and on each local device
-/// mounted below it. Network file systems, which may not answer, are not waited for.
+/// mounted below it. Network file systems, which may hang, are not waited for.
 pub fn sync_below(directory: &Path) -> SysResult<()> {
     // If the directory does not exist, nothing can be mounted below it.
     let Ok(plain) = fs::canonicalize(directory) else { return Ok(()) };

@@ -15,12 +15,12 @@ pub fn enter_network(pid: u32) -> SysResult<()> {
     let path = PathBuf::from(format!("/proc/{pid}/ns/net"));
     let file = File::open(&path).map_err(|error| SysError::at("open", &path, error))?;
     move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network))
-        .map_err(|error| SysError::at("enter the network", &path, error))
+        .map_err(|error| SysError::at("enter the network namespace", &path, error))
 }
 
-/// Switches on the loopback interface of the calling thread's network.
+/// Brings up the loopback interface in the calling thread's network namespace.
 pub fn bring_up_loopback() -> SysResult<()> {
-    let failed = |error| SysError::new("switch on", *b"the loopback interface", error);
+    let failed = |error| SysError::new("bring up", *b"the loopback interface", error);
     let socket = UnixDatagram::unbound().map_err(failed)?;
     // SAFETY: `ifreq` is plain data, for which zeros are valid.
     let mut request: libc::ifreq = unsafe { std::mem::zeroed() };

@@ -31,12 +31,12 @@ pub fn other_processes() -> Vec<OtherProcess> {
 }
 
 impl OtherProcess {
-    /// The process's working directory, if we may see it.
+    /// The process's working directory, if we have permission to read it.
     pub fn working_directory(&self) -> Option<DeviceInode> {
         identity(format!("/proc/{}/cwd", self.pid))
     }
 
-    /// The links to what the process has open, as far as we may see them.
+    /// The entries of the process's `/proc/PID/fd`, if we have permission to read them.
     pub fn descriptors(&self) -> impl Iterator<Item = DirEntry> {
         fs::read_dir(format!("/proc/{}/fd", self.pid)).into_iter().flatten().flatten()
     }

@@ -34,7 +34,7 @@ impl AccountIds {
         self.in_thread(CapabilitySet::empty(), act)
     }
 
-    /// True if the account can get to `path` by itself.
+    /// True if the account can access `path` with only its own privileges.
     pub fn can_access(self, path: &Path) -> bool {
         self.run_as_unprivileged(|| path.metadata()).is_ok()
     }

@@ -14,8 +14,8 @@ pub(crate) fn check_name(name: &[u8]) -> io::Result<()> {
     let wrong = match name {
         b"" => "the name is empty",
         b"." | b".." => "the name is `.` or `..`",
-        _ if name.contains(&b'/') => "the name has a `/`",
-        _ if name.contains(&0) => "the name has a NUL",
+        _ if name.contains(&b'/') => "the name contains a `/`",
+        _ if name.contains(&0) => "the name contains a NUL byte",
         _ => return Ok(()),
     };
     Err(io::Error::new(io::ErrorKind::InvalidInput, wrong))

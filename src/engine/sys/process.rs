@@ -50,10 +50,10 @@ pub struct ProcessIdentity {
     /// A hash of the system's id and name; empty if it has no id.
     machine: String,
     boot: String,
-    /// The inode of its namespace of process ids.
+    /// The inode of its PID namespace.
     namespace: u64,
     pid: u32,
-    /// In clock ticks since the boot: an id may be used again.
+    /// Start time in clock ticks since boot. Needed because pids are reused.
     started: u64,
 }
 

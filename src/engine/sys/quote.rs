@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use crate::sys::error::is_printable;
 
-/// `word` for a script: any `sh` reads it, and it may span lines.
+/// Quotes `word` for a script: any `sh` reads it, and it may span lines.
 pub fn for_script(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     if !word.is_empty() && word.chars().all(is_plain) {
@@ -16,7 +16,7 @@ pub fn for_script(word: &str) -> String {
     }
 }
 
-/// `word` for a command that is printed to be pasted: one line, and harmless on a terminal. What cannot be
+/// Quotes `word` for a command that is printed to be pasted: one line, and harmless on a terminal. What cannot be
 /// printed is written in the `$'…'` of POSIX.1-2024.
 pub fn for_display(word: impl AsRef<OsStr>) -> String {
     let word = word.as_ref();

@@ -20,7 +20,7 @@ pub struct FreeSpace {
 
 /// The free space of the file system that contains `path`, which must exist.
 pub fn free(path: &Path) -> SysResult<FreeSpace> {
-    let failed = |error: std::io::Error| SysError::at("look at the file system of", path, error);
+    let failed = |error: std::io::Error| SysError::at("stat the file system of", path, error);
     let device = std::fs::metadata(path).map_err(failed)?.dev();
     let found = rustix::fs::statvfs(path).map_err(|error| failed(error.into()))?;
     Ok(FreeSpace {

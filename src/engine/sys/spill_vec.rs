@@ -183,7 +183,7 @@ impl<T: Copy> DerefMut for SpillVec<T> {
 
 impl<T: Copy> fmt::Debug for SpillVec<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Table({} rows)", self.len())
+        write!(f, "SpillVec({} rows)", self.len())
     }
 }
 

@@ -170,7 +170,7 @@ impl Stat {
 
 fn kind_of(mode: u32) -> io::Result<FileKind> {
     FileKind::from_type(FileType::from_raw_mode(mode))
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "its kind is unknown"))
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "its file type is unknown"))
 }
 
 fn timestamp(time: StatxTimestamp) -> Timestamp {

@@ -1,7 +1,7 @@
 //! The status line at the bottom of the terminal, and its coordination with other output.
 //!
 //! Output written while the line is visible would scroll it up and leave a stale copy. So the process has one such
-//! line, and every message and prompt goes through [`aside`]. The cursor rests at the line's start: the terminal's echo
+//! line, and every message and prompt goes through [`suspend`]. The cursor rests at the line's start: the terminal's echo
 //! of Ctrl-C then lands inside the line, and is erased with it. A multi-line area can replace the line; the cursor then
 //! rests below it, where the user can type.
 
@@ -26,7 +26,7 @@ struct ScreenState {
     /// The ids of the live `StatusLine`s; only the last is drawn.
     owners: Vec<u64>,
     last_id: u64,
-    /// How many calls of `aside` are running.
+    /// How many calls of `suspend` are running.
     writers: usize,
     is_drawn: bool,
     /// The rows of a drawn area.

@@ -124,7 +124,7 @@ impl<'a> SymlinkResolver<'a> {
 }
 
 fn escapes_target() -> io::Error {
-    io::Error::new(io::ErrorKind::PermissionDenied, "it is a link that leads out of the target")
+    io::Error::new(io::ErrorKind::PermissionDenied, "it is a link that points outside the target")
 }
 
 #[cfg(test)]

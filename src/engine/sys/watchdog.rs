@@ -83,14 +83,14 @@ impl Watchdog {
         let mut watchdog = Self { child, stdin: Some(stdin), replies: BufReader::new(stdout) };
         match watchdog.read_reply().map_err(failed)?.trim() {
             "armed" => Ok(watchdog),
-            other => Err(failed(io::Error::other(format!("it answered {other:?}")))),
+            other => Err(failed(io::Error::other(format!("unexpected reply {other:?}")))),
         }
     }
 
     fn read_reply(&mut self) -> io::Result<String> {
         let mut line = String::new();
         match self.replies.read_line(&mut line)? {
-            0 => Err(io::Error::other("it has ended")),
+            0 => Err(io::Error::other("the watchdog process has exited")),
             _ => Ok(line),
         }
     }
@@ -105,7 +105,7 @@ impl Watchdog {
             let _ = self.child.wait();
             return Ok(serde_json::from_str(&line?)?);
         }
-        Err(io::Error::other("it has been asked already"))
+        Err(io::Error::other("the watchdog was already triggered"))
     }
 }
 

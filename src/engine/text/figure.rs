@@ -31,7 +31,7 @@ impl Tone {
 #[derive(Clone, Debug)]
 pub struct Gauge {
     pub name: String,
-    /// Each in seconds and in words. Without a value nothing was measured.
+    /// In seconds and as formatted text; `None` if nothing was measured.
     pub value: Option<(f64, String)>,
     pub limit: Option<(f64, String)>,
     pub tone: Tone,
@@ -82,7 +82,7 @@ impl Gauge {
 pub struct StatusCard {
     pub tone: Tone,
     pub title: String,
-    /// The tone in a word or two.
+    /// A short status label that matches the tone.
     pub state: String,
     pub gauges: Vec<Gauge>,
 }
@@ -92,7 +92,7 @@ pub fn verdict(tone: Tone, headline: &str, detail: &str) -> String {
     format!("<div class=\"verdict {class}\"><div><strong>{headline}</strong><p>{detail}</p></div></div>\n")
 }
 
-/// A row of numbers, each with what it counts.
+/// A row of numbers, each with a label.
 pub fn numbers(numbers: &[(Tone, String, &str)]) -> String {
     let one = |(tone, value, name): &(Tone, String, &str)| {
         let (class, value, name) = (tone.class(), escape(value), escape(name));

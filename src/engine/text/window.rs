@@ -7,7 +7,7 @@ use crate::text::zone::Zone;
 #[derive(Clone, Copy, Debug)]
 pub struct TimeWindow<'a> {
     pub from: NaiveTime,
-    /// Falls on the next day unless it is later than `from`.
+    /// The end time. If it is not later than `from`, the window ends on the next day.
     pub until: NaiveTime,
     /// The days on which the window starts; empty means every day.
     pub days: &'a [Weekday],

@@ -1,10 +1,10 @@
-//! The contents of a database as checksums, by which a loaded database is compared with its dump.
+//! Checksums of a database's contents, used to compare a loaded database with its dump.
 //!
 //! A table's checksum is the sum of the hashes of its rows, so their order does not matter and a repeated row
 //! counts twice. It is taken from the text of the dump, so snapshots of every release can be compared. The
 //! loaded database is printed in the same format, and read by the same code.
 //!
-//! A backup may also record checksums of what the server itself had. They expose a dump that was wrong from
+//! A backup may also record checksums of the data on the server itself. They expose a dump that was wrong from
 //! the start, which would load faithfully. They are stored, so the hash of a row must never change.
 
 pub mod postgres;
@@ -27,7 +27,7 @@ pub enum DataFormat {
 }
 
 impl DataFormat {
-    /// Fails if the text is cut short.
+    /// Fails if the text is truncated.
     pub fn read(self, text: &mut dyn BufRead) -> io::Result<DatabaseChecksums> {
         match self {
             DataFormat::Postgres => postgres::read(text),
@@ -57,7 +57,7 @@ impl RowChecksum {
     }
 }
 
-/// JSON has no numbers of 128 bits.
+/// Serialises the sum as a string, because JSON has no 128-bit numbers.
 mod digits {
     use serde::de::Error as _;
     use serde::{Deserialize as _, Deserializer, Serializer};
@@ -75,7 +75,7 @@ mod digits {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DatabaseChecksums {
-    /// By name; empty tables too.
+    /// Checksums by table name, including empty tables.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tables: BTreeMap<String, RowChecksum>,
     /// The state of each sequence, by name.
@@ -101,7 +101,7 @@ impl DatabaseChecksums {
         *self == Self::default()
     }
 
-    /// Adds what another connection has read.
+    /// Merges the checksums computed by another connection.
     pub fn merge(&mut self, part: DatabaseChecksums) {
         part.tables.into_iter().for_each(|(name, sum)| self.tables.entry(name).or_default().merge(sum));
         part.large_objects.into_iter().for_each(|sum| self.large_objects.get_or_insert_default().merge(sum));
@@ -138,7 +138,7 @@ pub struct ChecksumComparison {
     expected: DatabaseChecksums,
     /// Differences between the dump and the checksums recorded from the server.
     dump_mismatches: BTreeMap<String, ChecksumMismatch>,
-    /// The parts that no reading of the loaded database has matched yet; `None` before the first reading.
+    /// The parts that no pass over the loaded database has matched yet; `None` before the first pass.
     unmatched: Option<BTreeMap<String, ChecksumMismatch>>,
 }
 
@@ -152,7 +152,7 @@ impl ChecksumComparison {
             }
         }
         let mut of_dump = recorded.mismatches_in(&dumped);
-        // The dump may be read for some tables only. The counts in the manifest find a missing table.
+        // Only some of the dump's tables may have been read. The manifest's counts detect a missing table.
         of_dump.retain(|_, difference| !difference.is_absent);
         Self { expected: dumped, dump_mismatches: of_dump, unmatched: None }
     }
@@ -162,13 +162,13 @@ impl ChecksumComparison {
         &self.expected.unread
     }
 
-    /// Whether another reading of the loaded database could change the result.
+    /// Whether another pass over the loaded database could change the result.
     pub fn has_unmatched(&self) -> bool {
         self.unmatched.as_ref().is_none_or(|open| !open.is_empty())
     }
 
-    /// Adds a reading of the loaded database. A server can print the same values in several ways, and the
-    /// dump does not say which it used: a part is the same if any reading matches it.
+    /// Adds the checksums from one pass over the loaded database. A server can print the same values in several
+    /// formats, and the dump does not record which it used, so a part is equal if any pass matches it.
     pub fn add_reading(&mut self, loaded: &DatabaseChecksums) {
         let missed = self.expected.mismatches_in(loaded);
         match &mut self.unmatched {
@@ -187,7 +187,7 @@ impl ChecksumComparison {
         let open =
             self.unmatched.unwrap_or_else(|| self.expected.mismatches_in(&DatabaseChecksums::default()));
         let wrong = self.dump_mismatches.iter().map(|(part, difference)| {
-            format!("{part}: the dump is not what the server had at the backup: {}", difference.description)
+            format!("{part}: the dump differs from the server's data at backup time: {}", difference.description)
         });
         let mut lines: Vec<String> =
             wrong.chain(open.iter().map(|(part, one)| format!("{part}: {}", one.description))).collect();

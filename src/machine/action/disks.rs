@@ -93,7 +93,7 @@ impl fmt::Display for DiskIdentity {
             self.wwn.as_ref().map(|wwn| format!("wwn {}", wwn.trim())),
         ];
         let known: Vec<String> = parts.into_iter().flatten().collect();
-        f.write_str(if known.is_empty() { "a disk without identity" } else { "" })?;
+        f.write_str(if known.is_empty() { "an unidentified disk" } else { "" })?;
         f.write_str(&known.join(", "))
     }
 }
@@ -124,7 +124,7 @@ pub struct DiskBindings(BTreeMap<String, String>);
 
 /// A command refers to a target disk that is not attached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{word:?} names a target disk that is not attached")]
+#[error("{word:?} refers to a target disk that is not attached")]
 pub struct UnboundDiskError {
     pub word: String,
 }

@@ -42,18 +42,18 @@ pub struct DumpOrigin {
     pub is_assumed: bool,
 }
 
-/// Creates a database's stored programs beside its staged tables, to test whether the server accepts them.
+/// Creates a database's stored programs in its staging database, to test whether the server accepts them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProgramTrial {
     pub scope: LoadScope,
     /// The temporary name of each database of the restore, by its name in the dump.
     pub staged: BTreeMap<String, String>,
-    /// Creates only what the trials of the other databases need.
+    /// Creates only the objects that the trials of other databases depend on.
     pub only_stand_ins: bool,
 }
 
-/// Where the tables of a database are from their load until they are moved into place.
+/// Where a database's tables are staged after loading, until they are moved into place.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TableStaging {
@@ -68,7 +68,7 @@ pub struct TableStaging {
     /// The number of connections; by default one for each CPU.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jobs: Option<u16>,
-    /// The tables that the backup has left out, and that stay in the final database.
+    /// The tables that were excluded from the backup, and are kept in the final database.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omitted: Vec<String>,
 }
@@ -76,21 +76,21 @@ pub struct TableStaging {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum DumpFilter {
-    /// In plans of earlier releases.
+    /// Only used by plans from earlier releases.
     Tables(LoadScope),
-    /// The command is a client, which is started for each connection. The same holds for the next three.
+    /// The command is a database client, started once per connection. This also applies to the next three variants.
     Load(TableStaging),
     /// Tests the stored programs under temporary names in the live database.
     TrialWithin(TableStaging),
     /// Renames the loaded tables, and drops the live ones that meet the condition `replaced`.
     SwapWithin { staging: TableStaging, replaced: String },
-    /// Without the grants that contain one of these texts.
+    /// Omits the grants that contain any of these strings.
     Users { without: Vec<String> },
     /// Views, routines, triggers and events.
     Programs(LoadScope),
     /// The routines and placeholder views that the views of other databases depend on.
     StandIns,
-    /// The command is a client that goes on after errors, and prints them with its rows.
+    /// The command is a client that continues after errors, and prints them along with its result rows.
     Trial(ProgramTrial),
     /// In plans of earlier releases: the grants on single tables.
     Grants(LoadScope),
@@ -100,7 +100,7 @@ pub enum DumpFilter {
     NeededUsers { scopes: Vec<LoadScope>, origin: DumpOrigin },
     /// The same for the roles of PostgreSQL.
     NeededRoles,
-    /// The command is a client, which is asked for the loaded rows.
+    /// The command is a database client, used to query the loaded rows.
     Comparison(TableStaging),
 }
 
@@ -112,15 +112,15 @@ impl DumpFilter {
                 "under temporary names"
             }
             DumpFilter::SwapWithin { .. } => {
-                "one RENAME TABLE for its tables; DROP TABLE for those that they replace"
+                "one RENAME TABLE for all loaded tables; DROP TABLE for the replaced tables"
             }
             DumpFilter::Users { .. } => "without the grants on databases that are not restored",
             DumpFilter::Tables(_) | DumpFilter::Load(_) | DumpFilter::Programs(_) => "prepared for this load",
-            DumpFilter::StandIns => "only routines, and stand-ins for views",
+            DumpFilter::StandIns => "only routines, and placeholders for views",
             DumpFilter::Trial(_) => "changed to refer to the temporary databases",
             DumpFilter::Grants(_) => "only the grants on the tables",
-            DumpFilter::Definers(_) => "only the definers, without starting",
-            DumpFilter::NeededUsers { .. } | DumpFilter::NeededRoles => "only the accounts that are needed",
+            DumpFilter::Definers(_) => "only the definers, without running the next command",
+            DumpFilter::NeededUsers { .. } | DumpFilter::NeededRoles => "only the required accounts",
             DumpFilter::Comparison { .. } => "checksums, compared with the rows from",
         }
     }

@@ -1,4 +1,4 @@
-//! The restore of a base backup of PostgreSQL, as data; `database::cluster::recover` carries it out.
+//! Describes the restore of a PostgreSQL base backup; `database::cluster::recover` performs it.
 
 use std::collections::BTreeMap;
 
@@ -11,24 +11,24 @@ use serde::{Deserialize, Serialize};
 pub struct ClusterRecovery {
     /// The base backup's name in the snapshot.
     pub dump: String,
-    /// The id of an earlier snapshot to take it from, because this one's has known faults.
+    /// The id of an earlier snapshot to take the base backup from, because this snapshot's copy has known faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
-    /// Its tar, or its directories, in the snapshot.
+    /// The paths of the base backup's tar file or directories in the snapshot.
     pub entries: Vec<String>,
     /// The data directory.
     pub directory: String,
     /// New locations for `pg_wal`, or for a tablespace by its name or location.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub map: BTreeMap<String, String>,
-    /// Settings for the replay and the result.
+    /// Server settings for the WAL replay and for the recovered cluster.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
-    /// `None` to restore the backup itself.
+    /// `None` to restore only the base backup, without replaying archived WAL.
     pub replay: Option<WalReplay>,
     pub purpose: ClusterRole,
     pub occupant: ExistingClusterPolicy,
-    /// The server's account, and the directory of its programs, where they are not those of the backup.
+    /// The server's user account and program directory, if they differ from those recorded in the backup.
     pub account: Option<String>,
     pub programs: Option<String>,
 }
@@ -49,9 +49,9 @@ pub enum ClusterRole {
     Successor,
     /// Must not archive WAL: its timeline would be mistaken for the newest.
     Copy,
-    /// It follows a primary.
+    /// Replicates from a primary.
     Standby,
-    /// A sandbox starts it with settings of its own.
+    /// A temporary cluster, which a sandbox starts with its own settings.
     Throwaway,
 }
 
@@ -72,8 +72,8 @@ impl ClusterRecovery {
     /// Describes the steps, for display in a plan.
     pub fn outline(&self) -> Vec<String> {
         let mut lines = vec![format!("restore {} to {}", self.entries.join(", "), self.directory)];
-        lines.extend(self.snapshot.iter().map(|id| format!("take those from the snapshot {id}")));
-        lines.extend(self.map.iter().map(|(from, to)| format!("put {from} in {to}")));
+        lines.extend(self.snapshot.iter().map(|id| format!("read the base backup from snapshot {id}")));
+        lines.extend(self.map.iter().map(|(from, to)| format!("relocate {from} to {to}")));
         let replay = self.replay.as_ref().map(|replay| &replay.stretch);
         lines.extend(
             replay.map(|ReplayRange { from, to, .. }| format!("replay the archived WAL from {from} to {to}")),
@@ -83,11 +83,11 @@ impl ClusterRecovery {
         lines.extend(match self.occupant {
             ExistingClusterPolicy::Refuse => None,
             ExistingClusterPolicy::SetAsideUnused => {
-                Some("set a cluster without tables aside, if one is there".into())
+                Some("move any existing cluster aside if it has no tables".into())
             }
-            ExistingClusterPolicy::SetAside => Some("set the cluster aside that is there".into()),
+            ExistingClusterPolicy::SetAside => Some("move the existing cluster aside".into()),
             ExistingClusterPolicy::Overwrite => {
-                Some("all that within the files of the cluster that is there, which is lost".into())
+                Some("restore in place, overwriting the existing cluster, whose data is lost".into())
             }
         });
         lines

@@ -1,4 +1,4 @@
-//! What an action does with a dump, and why it failed, as types.
+//! Types for the task that an action performs on a dump, and for the cause of its failure.
 //!
 //! A built plan stores only an action's id, and its hash covers the scripts that the action runs. So this is
 //! the one place that writes and reads those ids, and that knows what the scripts' exit statuses mean.
@@ -18,7 +18,7 @@ pub const MISMATCH_HEADING: &str = "the data differ from the dump:";
 pub enum LoadTask {
     /// Starts a temporary server.
     StartServer,
-    /// Checks that the server answers, and has none of the databases.
+    /// Checks that the server responds, and has none of the databases.
     Preflight,
     Roles,
     Tablespaces,
@@ -28,11 +28,11 @@ pub enum LoadTask {
     Grants,
     /// Loads a dump that is restored in one piece, such as a file.
     LoadWhole,
-    /// Asks whether the server has a database.
+    /// Checks whether a database exists on the server.
     Find(String),
     Load(String),
     Verify(String),
-    /// Tests the creation of objects that can only be created for real after the existing database is gone.
+    /// Tests the creation of objects that can only be created for real after the existing database is dropped.
     Trial(String),
     /// Waits until no transaction uses the tables that will be replaced.
     Wait,
@@ -43,18 +43,18 @@ pub enum LoadTask {
     StoredPrograms(String),
 }
 
-/// A reason for a failed task that callers act on.
+/// The causes of task failure that callers handle specially.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureCause {
-    /// The destination has databases of the dump, and nothing was changed.
+    /// The destination already has databases from the dump, and nothing was changed.
     Exists,
-    /// The comparison ran, and found other data than the dump records.
+    /// The comparison ran, and found data that differs from the dump.
     Differs,
     /// The comparison asked for a table that does not exist.
     TableAbsent,
     /// The database's programs, or the account that runs them, are not on this machine.
     NotInstalled,
-    /// The load ran to its end, but some statements failed. What it made is kept.
+    /// The load completed, but some statements failed. The objects that it created are kept.
     StatementsFailed,
     /// The database's programs on this machine are too old to read the dump.
     ClientTooOld,
@@ -65,7 +65,7 @@ pub enum FailureCause {
 }
 
 impl FailureCause {
-    /// What one of our scripts means by exiting with `status`; see [`EXIT_STATUS_VARIABLES`].
+    /// Decodes the exit status of one of our scripts; see [`EXIT_STATUS_VARIABLES`].
     pub fn from_status(status: i32) -> Option<Self> {
         match status {
             71 => Some(FailureCause::Exists),
@@ -86,7 +86,7 @@ impl FailureCause {
         (2..128).find(|status| Self::from_status(*status) == Some(self)).unwrap_or(1)
     }
 
-    /// True if a database is loaded despite this, so that `--accept` can put it in place.
+    /// True if a database is loaded despite this failure, so that `--accept` can put it in place.
     pub fn is_acceptable(self) -> bool {
         matches!(
             self,
@@ -137,7 +137,7 @@ impl LoadTask {
         matches!(self, LoadTask::Verify(_) | LoadTask::VerifyRows(_))
     }
 
-    /// The id of the action that does this with `dump`: `database:main:load:shop`.
+    /// The id of the action that performs this task on `dump`: `database:main:load:shop`.
     pub fn id(&self, dump: &str) -> String {
         let database = self.database().map(|name| format!(":{name}")).unwrap_or_default();
         format!("database:{dump}:{}{database}", self.keyword())

@@ -54,7 +54,7 @@ pub(crate) fn finish(boot: &mut BootConfig, packages: &Packages, grub_disks: Vec
             loader.disks.clone_from(&grub_disks);
         }
     }
-    // The loader that the firmware starts comes first.
+    // The loader that the firmware boots comes first.
     let is_uefi = boot.firmware == Firmware::Uefi;
     boot.loaders.sort_by_key(|loader| loader.platform.ends_with("efi") != is_uefi);
     if let Some(initramfs) = &mut boot.initramfs {

@@ -12,7 +12,7 @@ pub(crate) fn collect(probe: &mut SystemProbe) -> ContainerInventory {
     if !probe.is_live() {
         return found;
     }
-    // An installed client is not enough: without a socket there is no engine.
+    // An installed client is not enough: the engine is only present if its socket exists.
     let sockets = ["/var/run/docker.sock", "/run/docker.sock"];
     if sockets.iter().any(|path| probe.exists(path)) {
         found.engines.extend(engine(probe, "docker", "{{.Server.Version}}"));

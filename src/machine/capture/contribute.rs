@@ -20,9 +20,9 @@ use crate::rebuild::error::RebuildError;
 
 /// Files that only a container has.
 const CONTAINER_MARKERS: [&str; 2] = ["run/systemd/container", "run/.containerenv"];
-/// The attachment's detail with the job's `BootTestSpec`, as JSON.
+/// The attachment detail key for the job's `BootTestSpec`, stored as JSON.
 const BOOT_TEST_KEY: &str = "boot";
-/// The attachment's detail with `SystemContributor::not_covered`.
+/// The attachment detail key for `SystemContributor::not_covered`.
 pub const NOT_COVERED: &str = "not_covered";
 
 /// The job's checks for a machine that a drill has booted. Stored in the snapshot, so that drills on other machines can
@@ -50,7 +50,7 @@ pub struct SystemContributor {
     /// The directories of repositories.
     stores: Vec<PathBuf>,
     boot_test: BootTestSpec,
-    /// A line for each thing on the machine that holds data, and that no job saves.
+    /// One line for each data source on the machine that no job backs up.
     pub not_covered: Vec<String>,
     interrupt: Interrupt,
 }
@@ -73,7 +73,7 @@ impl SystemContributor {
         for (point, coverage) in self.scope.mount_coverage(storage) {
             let (path, word) = (Path::new(&point), for_display(&point));
             let is_empty = || path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
-            // Reading the directory wakes an automounter, if one runs.
+            // Reading the directory triggers the automounter, if there is one.
             let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
             let is_bare = || is_empty() && device(path) == device(&path.join(".."));
             let (why, remedy) = match if coverage == MountCoverage::NotCrossed && is_bare() {
@@ -82,32 +82,32 @@ impl SystemContributor {
                 coverage
             } {
                 MountCoverage::Saved | MountCoverage::Excluded => continue,
-                // A file that is mounted by itself is saved with its directory.
+                // A bind-mounted file is saved with its directory.
                 MountCoverage::NotCrossed
                     if path.is_file() || is_empty() || has_only_stores(path, &self.stores) =>
                 {
                     empty_mounts.push(point.clone());
                     continue;
                 }
-                MountCoverage::NotCrossed => ("it is a file system of its own", "add it to the sources"),
-                MountCoverage::Unmounted => ("fstab has it, but it is not mounted", "mount it"),
+                MountCoverage::NotCrossed => ("it is a separate file system", "add it to the sources"),
+                MountCoverage::Unmounted => ("it is listed in fstab, but not mounted", "mount it"),
             };
             sink.report_omission(&format!(
-                "{word} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or leave it out with --exclude {word}"
+                "{word} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or skip it with --exclude {word}"
             ));
         }
         for path in self.scope.hidden_paths(storage) {
             let what = if path.starts_with("/UUID=") { "the top directory of" } else { "the subvolume" };
             let word = for_display(&path);
             sink.report_omission(&format!(
-                "{what} {word} is not saved, for no mount shows it; mount it, or leave it out with --exclude {word}"
+                "{what} {word} is not saved, because it is not visible under any mount; mount it, or skip it with --exclude {word}"
             ));
         }
         empty_mounts
     }
 }
 
-/// Whether the system at `root` lies on disks that `storage` does not show. A container has no disks of its own.
+/// Whether the system at `root` is on disks that `storage` does not list. A container has no disks of its own.
 pub fn lacks_disks(storage: &StorageLayout, root: &Path) -> bool {
     storage.devices.is_empty()
         && storage.mounts.iter().any(|one| one.target == "/" && one.source.starts_with("/dev/"))
@@ -141,7 +141,7 @@ impl Contributor for SystemContributor {
     ) -> Result<(), ContributeError> {
         let failed = |what: String| ContributeError(what);
         let captured = capture(&self.options, &self.interrupt, &NullMonitor).map_err(|error| {
-            failed(format!("the system's state was not captured: {error}: {}", error.source))
+            failed(format!("failed to capture the system state: {error}: {}", error.source))
         })?;
         let state = &captured.state;
         for report in &state.collectors {
@@ -164,7 +164,7 @@ impl Contributor for SystemContributor {
             match rebuild_blocker(state) {
                 Some(why @ RebuildError::NotCaptured { .. }) => sink.report_omission(&describe(&why)),
                 Some(RebuildError::RootType { .. }) if is_container(&self.options.root) => {}
-                // No later backup would be better.
+                // Only a warning, because repeating the backup would not help.
                 Some(why) => sink.warn(&describe(&why)),
                 None => {}
             }
@@ -185,7 +185,7 @@ impl Contributor for SystemContributor {
             let file =
                 AttachedFile { path: path.to_owned(), role: role.to_owned(), ..AttachedFile::default() };
             let result = sink.put(file, &mut bytes);
-            result.map_err(|error| failed(format!("{path} cannot be attached: {error}")))
+            result.map_err(|error| failed(format!("cannot add {path} to the snapshot: {error}")))
         };
         put(FILE_NAME, "state", &document)?;
         for kept in &captured.files {

@@ -66,17 +66,17 @@ impl MachineAccess for Recorded {
     }
 }
 
-/// A stand-in for programs.
+/// A mock program.
 pub type Program = dyn Fn(&ProgramCall, Duration) -> CallOutcome + Send + Sync;
 
 /// A machine whose programs and files are defined by the test.
 #[derive(Default)]
 pub struct Scripted {
-    /// Answers of programs, by name; others are missing.
+    /// Mock programs by name; all others count as not installed.
     pub programs: BTreeMap<&'static str, Box<Program>>,
     /// Files; others do not exist.
     pub files: BTreeMap<&'static str, Vec<u8>>,
-    /// Reading this file never ends.
+    /// Reading this file blocks forever.
     pub hangs_on: Option<&'static str>,
 }
 

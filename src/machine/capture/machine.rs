@@ -52,7 +52,7 @@ pub(crate) trait MachineAccess: Send + Sync {
     /// The directory that is treated as `/`, as the user named it.
     fn root(&self) -> &str;
 
-    /// True if this is the running system, so that programs may ask the kernel about it.
+    /// True if this is the running system, so that programs may query the kernel about it.
     fn is_live(&self) -> bool;
 
     fn run(&self, call: &ProgramCall, limit: Duration, interrupt: &Interrupt) -> CallOutcome;

@@ -67,7 +67,7 @@ impl CaptureOptions {
     }
 }
 
-/// A captured state, with the files that it comes from.
+/// A captured state, with the raw files that it was parsed from.
 #[derive(Clone, Debug, Default)]
 pub struct SystemCapture {
     pub state: SystemState,
@@ -163,7 +163,7 @@ fn capture_machine(
     interrupt: &Interrupt,
     monitor: &dyn Monitor,
 ) -> SystemCapture {
-    monitor.event(MonitorEvent::Stage("looking at the system"));
+    monitor.event(MonitorEvent::Stage("capturing the system state"));
     let mut captured = SystemCapture::default();
     captured.state = SystemState {
         schema: SCHEMA.to_owned(),
@@ -216,7 +216,7 @@ fn start(
             let begun = Instant::now();
             let section = collect(&mut probe);
             let SystemProbe { raw_files: kept, warnings, is_timed_out, .. } = probe;
-            // The receiver is gone if the result is too late.
+            // The receiver has been dropped if the result arrives too late.
             let elapsed = begun.elapsed();
             let _ = sender.send(CollectorOutput {
                 index,
@@ -237,9 +237,9 @@ fn start(
 fn abandoned_report(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
     let is_late = elapsed >= limit;
     let why = if is_late {
-        format!("it did not finish within {} s and was abandoned", limit.as_secs())
+        format!("the collector did not finish within {} s and was abandoned", limit.as_secs())
     } else {
-        "it ended without a result".to_owned()
+        "the collector stopped without a result".to_owned()
     };
     CollectorReport {
         name: name.to_owned(),

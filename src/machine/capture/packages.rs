@@ -77,7 +77,7 @@ fn redhat(probe: &mut SystemProbe) -> Packages {
     let arguments: Vec<&str> = rooted.iter().copied().chain(["-qa", "--qf", rpm::FORMAT]).collect();
     let output = probe.run("rpm.txt", "rpm", &arguments);
     if output.is_none() {
-        probe.warn("rpm's database is there, but `rpm` did not print it");
+        probe.warn("the rpm database exists, but `rpm` did not list its packages");
     }
     let (mut installed, keys) = rpm::parse(&output.unwrap_or_default());
     if let Some(list) = user_installed(probe, &root) {

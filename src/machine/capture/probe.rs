@@ -53,7 +53,7 @@ impl SystemProbe {
         }
     }
 
-    /// True if programs may ask the kernel about this system.
+    /// True if programs may query the kernel about this system.
     pub(crate) fn is_live(&self) -> bool {
         self.machine.is_live()
     }
@@ -118,7 +118,7 @@ impl SystemProbe {
                     self.warn(format!("`{}` {report}", call.display()));
                 }
                 if is_cut {
-                    self.warn(format!("`{}` printed too much; the output is truncated", call.display()));
+                    self.warn(format!("`{}` exceeded the output limit; its output is truncated", call.display()));
                 }
                 if output.is_empty() {
                     return None;
@@ -147,7 +147,7 @@ impl SystemProbe {
         match self.machine.read(path, limits::SYSTEM_FILE_MAX_BYTES, false) {
             Ok(read) => {
                 if read.is_truncated {
-                    self.warn(format!("{path} is too long, and is truncated"));
+                    self.warn(format!("{path} is too large and was truncated"));
                 }
                 let text = String::from_utf8_lossy(&read.bytes).into_owned();
                 self.keep(raw_file_path(path), path.to_owned(), read, is_secret);
@@ -258,7 +258,7 @@ impl SystemProbe {
         let is_full = self.raw_files.len() >= limits::SYSTEM_KEPT_MAX
             || self.raw_bytes.saturating_add(size) > limits::SYSTEM_KEPT_MAX_BYTES;
         if is_full {
-            self.warn(format!("{source} is not kept: the limit for kept files is reached"));
+            self.warn(format!("{source} is not saved: the limit for captured files was reached"));
             return;
         }
         self.raw_bytes += size;

@@ -32,7 +32,7 @@ fn systemd(probe: &mut SystemProbe) -> ServiceInventory {
     let root = format!("--root={}", probe.root());
     let list = ["list-unit-files", "--no-pager", "-o", "json"];
     let from_files: Vec<&str> = [root.as_str()].into_iter().chain(list).collect();
-    // If systemd is too busy to answer, the files contain the same information.
+    // If systemd is too busy to respond, the files contain the same information.
     let attempts = [Some(list.to_vec()).filter(|_| probe.is_live()), Some(from_files)];
     for arguments in attempts.into_iter().flatten() {
         let output = probe.run("unit-files.json", "systemctl", &arguments);

@@ -99,7 +99,7 @@ fn a_program_that_takes_too_long_is_told_apart_and_what_it_printed_is_used() {
         is_cut: true,
         status: None,
         is_timed_out: true,
-        report: "was stopped after 1.0 s, its time limit".into(),
+        report: "exceeded its time limit and was stopped after 1.0 s".into(),
     };
     let mut machine = Scripted::default().holds("/var/lib/dpkg/status", b"");
     machine.programs.insert("dpkg-query", Box::new(slow));
@@ -190,7 +190,7 @@ fn whatever_programs_print_and_files_hold_is_survived_within_bounds() {
         let document = captured.state.to_json().unwrap();
         assert_eq!(SystemState::from_json(&document, "capture").unwrap(), captured.state);
         for report in &captured.state.collectors {
-            assert_ne!(report.warnings, ["it ended without a result"], "{} panicked", report.name);
+            assert_ne!(report.warnings, ["the collector stopped without a result"], "{} panicked", report.name);
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Finds what a compose project keeps on this machine: its files, volumes and bind mounts.
+//! Finds the data that a compose project stores on this machine: its files, volumes and bind mounts.
 //!
-//! The containers are asked, not the compose file: they show what is really mounted, with variables filled in and
+//! It inspects the containers, not the compose file: they show what is really mounted, with variables filled in and
 //! anonymous volumes included.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,7 @@ use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Cont
 pub const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The label of the containers that a drill or a sandbox has started.
 pub const SANDBOX_LABEL: &str = "lifeboat.sandbox";
-/// Mounts that give a container a view of the machine, and hold nothing of the project.
+/// Mounts that give a container a view of the machine, and contain no project data.
 const SYSTEM_MOUNTS: [&str; 7] =
     ["/proc", "/sys", "/dev", "/run", "/var/run", "/etc/localtime", "/etc/timezone"];
 /// Exceptions below the system mounts that may hold real data.
@@ -33,7 +33,7 @@ const DATA_MOUNTS: [&str; 2] = ["/dev/shm", "/run/media"];
 /// Directories that hold far more than the project, if they are mounted whole.
 const TOO_BROAD_MOUNTS: [&str; 4] =
     ["/", "/var/lib/docker", "/var/lib/docker/containers", "/var/lib/containers"];
-/// How far below its mount a data directory is looked for: PostgreSQL's image has it in `18/docker`.
+/// Maximum depth below a mount to search for a data directory. PostgreSQL's image uses `18/docker`.
 const DEPTH_MAX: usize = 2;
 /// The files that compose looks for, in its order.
 const DEFAULT_COMPOSE_FILES: [&str; 4] =
@@ -84,13 +84,13 @@ impl ComposeProject {
         let found = find_in_runtimes(&format!("the compose project {name}"), |runtime| {
             let Some(mut found) = runtime.containers(&["--filter", &filter])? else { return Ok(None) };
             found.retain(belongs);
-            let none = || format!("{} has no container of it", runtime.program());
+            let none = || format!("{} has no containers for this project", runtime.program());
             if found.is_empty() { Err(none()) } else { Ok(Some(found)) }
         });
         found.map(|(runtime, containers)| Self { runtime, containers })
     }
 
-    /// The running containers that may write to what `record` saves.
+    /// The running containers that may write to the paths saved by `record`.
     pub fn writers(mut self, record: &ProjectRecord) -> WriterContainers {
         self.containers
             .retain(|one| one.is_running && !one.is_paused && record.writable_by(one).next().is_some());
@@ -138,14 +138,14 @@ impl ComposeProject {
         }
         warnings.extend(record.orphans.iter().map(|name| {
             format!(
-                "a rescue will not create {name}, because no compose file has its service; if it is left over, remove it \
+                "a rescue will not create {name}, because no compose file defines its service; if it is an orphan, remove it \
                  with `docker compose up -d --remove-orphans`"
             )
         }));
         if !named.unresolved.is_empty() {
             let unknown = Vec::from_iter(named.unresolved).join(", ");
             warnings.push(format!(
-                "the files that {unknown} names are not known; add any outside the project to `sources`"
+                "cannot determine which files {unknown} refers to; add any that are outside the project to `sources`"
             ));
         }
         self.add_paths(&mut record, named.files, rules);
@@ -161,7 +161,7 @@ impl ComposeProject {
         let mounts = self.containers.iter().flat_map(|container| &container.mounts);
         let binds =
             mounts.filter(|mount| mount.kind != "volume").filter_map(|mount| mount.path_outside.clone());
-        // A pattern such as `lib` or `docker` is not meant for the directories above a volume.
+        // A pattern such as `lib` or `docker` must not match the parent directories of a volume.
         let above = |saved: &SavedVolume, path: &Path| match saved.volume.backing() {
             VolumeBacking::Directory(_) => PathBuf::from("/"),
             _ => path.ancestors().nth(2).unwrap_or(path).to_owned(),
@@ -207,7 +207,7 @@ impl ComposeProject {
         let files = |label| first.map(|container| files_in_label(container, label)).unwrap_or_default();
         let mut compose_files = files("config_files");
         compose_files.retain(|file| !file.to_string_lossy().ends_with(PINS_FILE_SUFFIX));
-        // A file that was renamed keeps its old name in the labels, until the containers are made anew.
+        // A file that was renamed keeps its old name in the labels, until the containers are recreated.
         if let Some(directory) = first.and_then(directory).filter(|_| compose_files.is_empty()) {
             compose_files.extend(
                 DEFAULT_COMPOSE_FILES.iter().map(|name| directory.join(name)).find(|file| file.is_file()),
@@ -235,7 +235,7 @@ impl ComposeProject {
         }
     }
 
-    /// The volumes that the containers have, and those that compose has made for the project `name`.
+    /// The volumes that the containers use, and those that compose created for the project `name`.
     fn volumes(&self, name: &str) -> Result<Vec<ContainerVolume>, String> {
         let filter = format!("label={PROJECT_LABEL}={name}");
         let own = self.runtime.query(&["volume", "ls", "--quiet", "--filter", &filter])?.unwrap_or_default();
@@ -283,7 +283,7 @@ impl ComposeProject {
                 ServerFamily::running_in(size_of) == Some(family)
             };
             let found: Vec<PathBuf> = level.iter().filter(runs).cloned().collect();
-            // With several, it is not known which one is dumped.
+            // If there are several data directories, we cannot tell which one is dumped.
             if !found.is_empty() {
                 return found.first().filter(|_| found.len() == 1).cloned();
             }
@@ -303,7 +303,7 @@ pub fn directory(container: &Container) -> Option<PathBuf> {
     named.filter(|dir| dir.is_absolute() && dir.try_exists().unwrap_or(true))
 }
 
-/// The files in a label of `container`.
+/// The files listed in a label of `container`.
 pub fn files_in_label(container: &Container, label: &str) -> Vec<PathBuf> {
     let (dir, list) = (directory(container), container.labels.get(&format!("{PROJECT_LABEL}.{label}")));
     let named = dir.iter().zip(list).flat_map(|(dir, list)| list.split(',').map(|file| dir.join(file)));
@@ -311,7 +311,7 @@ pub fn files_in_label(container: &Container, label: &str) -> Vec<PathBuf> {
     named.filter(|file| file.is_file()).collect()
 }
 
-/// The directory of a container's project, its compose files and its file of variables.
+/// The directory of a container's project, its compose files and its environment file.
 fn project_files(container: &Container) -> Vec<PathBuf> {
     let files =
         ["config_files", "environment_file"].into_iter().flat_map(|label| files_in_label(container, label));
@@ -328,7 +328,7 @@ fn external_link_targets(paths: &[PathBuf]) -> Vec<PathBuf> {
     paths.iter().filter_map(away).collect()
 }
 
-/// Whether `directory` is a server's data directory, or holds nothing but one, at most `depth` levels down.
+/// Whether `directory` is a server's data directory, or contains only such a directory, at most `depth` levels down.
 fn holds_server(directory: &Path, depth: usize) -> bool {
     let entries = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let entries: Vec<PathBuf> = entries.filter(|path| !path.ends_with("lost+found")).take(2).collect();

@@ -17,7 +17,7 @@ use crate::container::record::{
 #[derive(Clone, Debug)]
 pub struct ProjectContributor {
     pub record: ProjectRecord,
-    /// The output of `compose config`, if that has worked.
+    /// The output of `compose config`, if it succeeded.
     pub resolved: Option<String>,
     /// If the project is paused: the names of the dumps whose data is also in the saved files.
     pub paused_dumps: Option<Vec<String>>,
@@ -70,14 +70,14 @@ impl Contributor for ProjectContributor {
                 ChildSession::start_without_stdin(&save, &self.interrupt).map_err(|error| error.source);
             if let Err(error) = archive.and_then(|mut archive| put(sink, name, "image", &mut archive)) {
                 sink.report_omission(&format!(
-                    "the image {} is not saved, and no registry has it: {error}",
+                    "the image {} is not saved, and is not available from any registry: {error}",
                     image.name
                 ));
                 image.file = None;
             }
         }
         let failed = |error: &dyn std::error::Error| {
-            ContributeError(format!("the project cannot be recorded: {error}"))
+            ContributeError(format!("cannot record the project in the snapshot: {error}"))
         };
         if let Some(text) = &self.resolved {
             put(sink, RESOLVED_NAME, "resolved", &mut text.as_bytes()).map_err(|error| failed(&error))?;

@@ -15,7 +15,7 @@ use crate::container::{self, ContainerError, ContainerRuntime};
 use crate::model::containers::Container;
 use crate::script;
 
-/// The variables in which a load's password may arrive.
+/// The variables that may carry the password for a load.
 const PASSWORD_VARIABLES: [&str; 3] = ["PGPASSWORD", "MYSQL_PWD", "REDISCLI_AUTH"];
 
 /// Takes user and password from the variables of the official images, then runs its arguments.
@@ -39,7 +39,7 @@ impl ContainerExec {
     /// end of the output, and still exit with 0.
     pub(crate) const DRAIN_STDIN: [&str; 4] = ["sh", "-c", r#""$@" && cat > /dev/null"#, "sh"];
 
-    /// The running container `name`, with what its runtime knows of it.
+    /// Finds the running container `name`, and returns it with its `inspect` data.
     pub fn find(name: &str, account: Option<String>) -> Result<(Self, Container), ContainerError> {
         let (runtime, found) = container::find(name)?;
         if !found.is_running {
@@ -61,7 +61,7 @@ impl ContainerExec {
         Some(Self { runtime, name: name.clone(), account: dump.details.get("container_user").cloned() })
     }
 
-    /// What a dump records of its container.
+    /// The container details that are stored with a dump.
     fn dump_details(&self, found: &Container) -> Vec<(&'static str, String)> {
         let always = [
             ("container", self.name.clone()),
@@ -103,7 +103,7 @@ impl ContainerExec {
     }
 }
 
-/// A database's container as a backup has found it.
+/// A database's container as found at backup time.
 #[derive(Clone, Debug)]
 pub struct DatabaseContainer {
     pub exec: ContainerExec,

@@ -1,10 +1,10 @@
 //! Pauses the containers that write to a project's files, and makes sure that they resume.
 //!
 //! Pausing and resuming are done by a script in the state directory, which stays there until they have resumed. The
-//! watchdog of `system::freeze` runs it if the backup is killed or takes too long. If the watchdog is killed too, the
-//! end of the backup's service runs it, or else the next backup.
+//! watchdog of `machine::freeze` runs it if the backup is killed or takes too long. If the watchdog is killed too,
+//! systemd runs the script when the backup service stops; failing that, the next backup does.
 //!
-//! Docker calls a paused container unhealthy until its next health check, which may be minutes away, and proxies and
+//! Docker reports a paused container as unhealthy until its next health check, which may be minutes away, and proxies and
 //! supervisors act on that. So a container with a health check is frozen through its control group, if possible.
 
 use std::collections::HashSet;
@@ -29,7 +29,7 @@ pub fn script_of(state_dir: &Path, job: &str) -> PathBuf {
     state_dir.join("paused").join(format!("{}.sh", &blake3::hash(job.as_bytes()).to_hex()[..32]))
 }
 
-/// Resumes what a killed backup has left paused, and returns whether there was such a backup.
+/// Resumes containers that a killed backup left paused. Returns whether there was such a backup.
 pub fn resume_leftovers(script: &Path) -> bool {
     let resume = Invocation::new("sh", [script.as_os_str(), "resume".as_ref()]).without_secrets();
     // If this fails, so does the next pause.

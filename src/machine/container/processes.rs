@@ -16,7 +16,7 @@ use crate::model::containers::Container;
 
 const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 
-/// The id of the container that `process`, a directory of `/proc`, runs in; `None` for the one that we run in.
+/// The id of the container that `process`, a directory of `/proc`, runs in; `None` for our own container.
 pub fn container_id(process: &Path) -> Option<String> {
     let groups = fs::read_to_string(process.join("cgroup")).ok()?;
     let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
@@ -52,8 +52,8 @@ impl<'c> ContainerProcesses<'c> {
         Self(all.filter_map(own).collect())
     }
 
-    /// The inodes of the files that are mapped for writing. Their devices are left out, because btrfs and overlays give
-    /// other numbers here than to `stat`.
+    /// The inodes of the files that are mapped for writing. Device numbers are omitted, because on btrfs and overlayfs
+    /// they differ from those that `stat` reports.
     pub(crate) fn mapped_inodes(&self) -> HashSet<u64> {
         let mut inodes = HashSet::new();
         for (_, process) in &self.0 {
@@ -63,7 +63,7 @@ impl<'c> ContainerProcesses<'c> {
         inodes
     }
 
-    /// The mounts, as paths of this machine, in which a database is open for writing. Downloads and logs do not count.
+    /// The mounts, as host paths, in which a database is open for writing. Downloads and logs do not count.
     pub(crate) fn database_mounts(&self) -> BTreeSet<PathBuf> {
         let mut written = BTreeSet::new();
         for (container, process) in &self.0 {
@@ -88,8 +88,8 @@ impl<'c> ContainerProcesses<'c> {
     }
 }
 
-/// Whether the file that `process` has open as `number` is a database's. Nearly all engines lock theirs; PostgreSQL does
-/// not, and SQLite only while it is busy.
+/// Whether file descriptor `number` of `process` refers to a database file. Nearly all engines lock their files;
+/// PostgreSQL does not, and SQLite only while it is busy.
 fn is_database(process: &Path, number: &OsStr) -> bool {
     let file = process.join("fd").join(number);
     let state = fs::read_to_string(process.join("fdinfo").join(number)).unwrap_or_default();

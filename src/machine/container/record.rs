@@ -17,11 +17,11 @@ pub const DIRECTORY: &str = "/.lifeboat/project";
 pub const FILE_NAME: &str = "project.json";
 /// The output of `compose config`.
 pub const RESOLVED_NAME: &str = "compose.yml";
-/// The attachment's detail with a sentence about volumes that files alone do not bring back.
+/// The attachment detail key for a note about volumes that cannot be restored from files alone.
 pub const CAVEAT_KEY: &str = "volumes";
-/// The attachment's detail with a line for each service that was not healthy, as in `web kept restarting`.
+/// The attachment detail key for the unhealthy services, one per line, as in `web kept restarting`.
 pub const FAULTS_KEY: &str = "faults";
-/// The attachment's detail with a line for each service: its name, and the id of its image.
+/// The attachment detail key for the services' images: one line per service, with its name and image id.
 pub const IMAGES_KEY: &str = "images";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub struct ProjectRecord {
     pub directory: Option<PathBuf>,
     pub compose_files: Vec<PathBuf>,
     pub environment_files: Vec<PathBuf>,
-    /// The other files that its compose files name, such as `.env`.
+    /// The other files that its compose files refer to, such as `.env`.
     #[serde(default)]
     pub named_files: BTreeSet<PathBuf>,
     /// The variables of services whose values may have come from the shell that ran compose.
@@ -42,15 +42,15 @@ pub struct ProjectRecord {
     pub paths: Vec<PathBuf>,
     pub containers: Vec<Container>,
     pub volumes: Vec<SavedVolume>,
-    /// Running containers whose services the compose files no longer have. They are not among `containers`.
+    /// Running containers whose services are no longer in the compose files. Not included in `containers`.
     #[serde(default)]
     pub orphans: Vec<String>,
-    /// The networks that its containers are in, and that compose has not made for it.
+    /// External networks: those that the project's containers use, but compose did not create for it.
     #[serde(default)]
     pub networks: Vec<ContainerNetwork>,
     /// Data directories of servers that are dumped whole, each with its container. Only a paused project saves them.
     pub dumped: Vec<(String, RootDirectory)>,
-    /// The compose that was installed, such as `docker compose`; empty if there was none.
+    /// The installed compose command, such as `docker compose`; empty if there was none.
     #[serde(default)]
     pub compose_program: Vec<String>,
     /// Empty in records of earlier releases, which only stored each container's `image_id`.
@@ -73,7 +73,7 @@ pub struct SavedImage {
     pub id: String,
     /// The image name that the first of those containers uses.
     pub name: String,
-    /// The names by which exactly this image can be pulled.
+    /// The digest references that pull exactly this image.
     pub digests: Vec<String>,
     /// Its archive, below the attachment's directory, if no registry has it.
     pub file: Option<String>,
@@ -82,7 +82,7 @@ pub struct SavedImage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedVolume {
     pub volume: ContainerVolume,
-    /// Where its files were; `None` if it has none, or they could not be reached.
+    /// The volume's root directory; `None` if it has no files, or they were inaccessible.
     pub top: Option<RootDirectory>,
 }
 
@@ -170,7 +170,7 @@ impl ProjectRecord {
         }
     }
 
-    /// Where the files of `mount` really were; `None` for a mount without any.
+    /// The real host path of the files of `mount`; `None` if the mount has no files on the host.
     pub fn path_of(&self, mount: &ContainerMount) -> Option<PathBuf> {
         let path = match mount.kind.as_str() {
             "volume" => {
@@ -187,7 +187,7 @@ impl ProjectRecord {
         self.real_paths.get(path).map_or(path, PathBuf::as_path).to_owned()
     }
 
-    /// What its containers mount, for reading or writing.
+    /// The paths that the project's containers mount, read-only or writable.
     pub fn mounted_paths(&self) -> impl Iterator<Item = PathBuf> {
         self.containers.iter().flat_map(|one| &one.mounts).filter_map(|mount| self.path_of(mount))
     }
@@ -198,13 +198,13 @@ impl ProjectRecord {
         named.cloned().chain(self.directory.iter().map(|directory| directory.join(".env")))
     }
 
-    /// Whether `path` is saved only because it lies in one of the project's folders, as another project's data may.
+    /// Whether `path` is saved only because it is inside one of the project's folders, as another project's data may.
     pub fn saves_incidentally(&self, path: &Path) -> bool {
         self.saves(path) && !self.mounted_paths().chain(self.files()).any(|own| own.starts_with(path))
     }
 
     /// Whether `path` is a user or system directory, even if the project keeps files in it: a home directory, /etc, or
-    /// a top directory such as /srv in which the project lies.
+    /// a top-level directory such as /srv that contains the project.
     pub fn is_shared_directory(&self, path: &Path) -> bool {
         let has_project =
             self.directory.as_ref().is_some_and(|directory| self.real_path(directory).starts_with(path));
@@ -229,13 +229,13 @@ impl ProjectRecord {
         mounts.filter_map(|mount| self.path_of(mount)).filter(|path| self.saves(path))
     }
 
-    /// The saved paths that any container may write to, without those that lie below others.
+    /// The saved paths that any container may write to, excluding paths nested in others.
     pub fn writable_paths(&self) -> Vec<PathBuf> {
         outermost(self.containers.iter().flat_map(|container| self.writable_by(container)))
     }
 
     /// The writable paths that may hold the project's own data: its volumes, its directory, and wherever it had a
-    /// database open for writing. Others may be shared with people and programs, as a folder of films is.
+    /// database open for writing. Others may be shared with people and programs, like a media library.
     pub fn data_paths(&self) -> Vec<PathBuf> {
         let real = |path: &PathBuf| self.real_path(path);
         let volumes = self.volumes.iter().filter(|saved| saved.volume.backing() == VolumeBacking::Runtime);
@@ -253,7 +253,7 @@ impl ProjectRecord {
         )
     }
 
-    /// The directory in which to call the compose `program`, and the call that finds the project as it was started.
+    /// The working directory and command line with which the compose `program` finds the project as it was started.
     pub fn compose_call(&self, program: &[String]) -> Option<(&Path, Vec<String>)> {
         let (directory, first) = (self.directory.as_deref()?, self.compose_files.first()?);
         let text = |path: &Path| path.display().to_string();
@@ -288,7 +288,7 @@ impl ProjectRecord {
     }
 }
 
-/// `paths` in order, without those that lie below others.
+/// Sorts `paths`, and removes those nested in others.
 pub fn outermost(paths: impl IntoIterator<Item = PathBuf>) -> Vec<PathBuf> {
     let mut paths = Vec::from_iter(paths);
     paths.sort();

@@ -106,7 +106,7 @@ fn shell_variables(document: &Yaml) -> Vec<String> {
     all.filter(|(_, is_open)| *is_open).map(|(name, _)| name.to_owned()).collect()
 }
 
-/// `name` with the values of `${NAME}` and `${NAME:-default}`; `None` if one has none.
+/// Expands `${NAME}` and `${NAME:-default}` in `name`; `None` if a variable has no value.
 fn interpolate(name: &str, variables: &[(String, String)]) -> Option<String> {
     let Some((before, rest)) = name.split_once("${") else {
         return (!name.contains('$')).then(|| name.to_owned());

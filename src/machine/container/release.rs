@@ -30,7 +30,7 @@ pub fn resolved_config(record: &ProjectRecord) -> Result<Option<String>, String>
             Err(error) => Err(error.source.to_string()),
         }
     };
-    // A service that was started with a profile is left out without it. Not every compose knows `*`.
+    // A service in a profile is omitted unless that profile is enabled. Not every compose version supports `*`.
     let has_all = |text: &String| {
         let document = parse(text);
         record.containers.iter().all(|one| !document["services"][one.service()].is_badvalue())
@@ -46,7 +46,7 @@ pub fn parse(text: &str) -> Yaml {
     YamlLoader::load_from_str(text).ok().and_then(|all| all.into_iter().next()).unwrap_or(Yaml::BadValue)
 }
 
-/// A compose override that pins each service to the image that it ran, if the `resolved` file names another. This
+/// A compose override that pins each service to the image that it ran, if the `resolved` file specifies a different image. This
 /// happens if somebody edited the file for an upgrade, but had not yet applied it.
 pub fn image_pins(record: &ProjectRecord, resolved: &str) -> Option<String> {
     let document = parse(resolved);
@@ -68,22 +68,22 @@ pub fn unapplied_variables_warning(record: &ProjectRecord, resolved: &str) -> Op
         record.containers.iter().any(|one| {
             let given = document["services"][one.service()]["environment"][name.as_str()].as_str();
             let values = given.zip(one.environment.get(*name).and_then(|value| value.expose()));
-            // Not every compose fills in variables, or doubles each `$`.
+            // Not every compose version expands variables, or escapes `$` as `$$`.
             values.is_some_and(|(given, has)| given != has && !given.contains('$'))
         })
     };
     let names: Vec<&str> = record.open_variables.iter().filter(differs).map(String::as_str).collect();
     (!names.is_empty()).then(|| {
         format!(
-            "{} runs with other values of {} than its files have, and a rescue would start it with those of the files; \
-             put the values into `.env`, or apply that file with `docker compose up -d`",
+            "{} is running with values of {} that differ from its files, and a rescue would use the values in the files; \
+             add the running values to `.env`, or apply that file with `docker compose up -d`",
             record.name,
             names.join(", ")
         )
     })
 }
 
-/// The images of the record's containers. Those that cannot be pulled again get the name of a file.
+/// The images of the record's containers. Images that cannot be pulled again are assigned an archive file name.
 pub fn images(record: &ProjectRecord, resolved: Option<&str>) -> Vec<SavedImage> {
     let (document, mut images) = (parse(resolved.unwrap_or_default()), Vec::<SavedImage>::new());
     for container in &record.containers {
@@ -94,7 +94,7 @@ pub fn images(record: &ProjectRecord, resolved: Option<&str>) -> Vec<SavedImage>
         let answer = record.runtime.query(&["image", "inspect", "--", id]).ok().flatten().unwrap_or_default();
         let found = parse_images(&answer).and_then(|mut all| all.pop());
         let mut digests = found.map(|image| image.digests).unwrap_or_default();
-        // podman names an image like this if it has never left the machine.
+        // podman names an image like this if it exists only locally.
         digests.retain(|digest| !digest.starts_with("localhost/"));
         let is_built = !document["services"][container.service()]["build"].is_badvalue();
         let is_offered =

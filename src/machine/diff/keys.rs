@@ -60,24 +60,24 @@ const SETS: [&str; 9] = [
 
 /// Paths that are not compared, with the reason.
 const IGNORED: [(&str, &str); 18] = [
-    ("schema", "both are of the one that is read"),
+    ("schema", "both states use the supported schema"),
     ("captured", "the time of the capture"),
-    ("tool", "who looked"),
-    ("root", "said on its own, where it matters"),
-    ("collectors", "how the looking went; failures are said on their own"),
-    ("files.source", "names the file again"),
+    ("tool", "the program that captured the state"),
+    ("root", "reported separately where it matters"),
+    ("collectors", "collector results; failures are reported separately"),
+    ("files.source", "duplicates the file's path"),
     ("files.size_bytes", "the hash shows changes"),
     ("files.is_cut", "the hash shows changes"),
-    ("files.is_secret", "what lifeboat thinks of it"),
+    ("files.is_secret", "set by lifeboat, not by the machine"),
     ("storage.devices.kind.used_bytes", "changes all the time"),
     ("storage.devices.kind.metadata_bytes", "grows with the pool"),
     ("storage.devices.content.used_bytes", "changes all the time"),
     ("storage.devices.content.used_inodes", "changes all the time"),
-    ("storage.devices.content.dump", "a text of what is compared field by field, with kernel names in it"),
-    ("storage.volume_groups.backup", "a text with times in it; its volumes are compared"),
-    ("network.firewall.nft", "a text with counters; its rules are compared"),
-    ("packages.keys.file", "where its copy is kept"),
-    ("containers.engines.containers.id", "new each time it is made"),
+    ("storage.devices.content.dump", "raw text with kernel names; its parsed fields are compared"),
+    ("storage.volume_groups.backup", "raw text with timestamps; its volumes are compared"),
+    ("network.firewall.nft", "raw text with counters; its rules are compared"),
+    ("packages.keys.file", "the path of the saved copy"),
+    ("containers.engines.containers.id", "changes whenever the container is recreated"),
 ];
 
 /// Paths that exist only for a running system. Skipped if either side was captured from a directory.

@@ -56,7 +56,7 @@ pub enum ChangeSeverity {
     Minor,
     /// A service or connection is missing or works differently.
     Major,
-    /// The machine may not start, or a rebuild needs other disks or another plan.
+    /// The machine may not boot, or a rebuild needs other disks or another plan.
     Critical,
 }
 
@@ -153,7 +153,7 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
             severity: ChangeSeverity::Info,
             old: Some(old.root.clone()),
             new: Some(new.root.clone()),
-            meaning: "One side is a directory: disks, the kernel's network and running services are not \
+            meaning: "One state is from a directory: disks, the kernel's network and running services are not \
                       compared.",
         });
     }
@@ -235,7 +235,7 @@ fn unknown_sections(
                     severity: ChangeSeverity::Major,
                     old: None,
                     new: Some(format!("{name}: {}", report.warnings.first().map_or("", String::as_str))),
-                    meaning: "This part was not captured on one side, so it is not compared.",
+                    meaning: "This section was not captured on one side, so it is not compared.",
                 });
             }
         }

@@ -140,7 +140,7 @@ fn an_item_that_came_or_went_is_one_change_with_a_meaning() {
     assert_eq!(found.changes.len(), 1);
     let change = &found.changes[0];
     assert_eq!((change.change, change.severity), (StateChangeKind::Removed, ChangeSeverity::Major));
-    assert!(change.path.contains(&name) && change.meaning.contains("brings it back"));
+    assert!(change.path.contains(&name) && change.meaning.contains("reinstalls it"));
     let back = diff(&new, &old, ("a", "b")).unwrap();
     assert_eq!((back.changes[0].change, back.counts["minor"]), (StateChangeKind::Added, 1));
 }

@@ -91,7 +91,7 @@ pub struct InstalledKernel {
     pub has_modules: bool,
 }
 
-/// The program that makes initial RAM disks.
+/// The program that builds initial RAM disks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Initramfs {

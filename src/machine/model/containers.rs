@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::SensitiveString;
 
-/// The containers and everything needed to create them again.
+/// The containers and everything needed to recreate them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ContainerInventory {
@@ -77,7 +77,7 @@ pub struct ContainerMount {
     pub source: String,
     pub target: String,
     pub is_writable: bool,
-    /// Where a volume or bind mount is on the host. Not stored: `ContainerVolume` and `source` say the same.
+    /// Where a volume or bind mount is on the host. Not stored: `ContainerVolume` and `source` have the same information.
     #[serde(skip)]
     pub path_outside: Option<PathBuf>,
 }

@@ -136,7 +136,7 @@ pub struct Firewall {
 }
 
 impl InterfaceAddress {
-    /// The network that it is in, such as `192.0.2.0/24`; `None` unless the address has global scope.
+    /// The address's subnet, such as `192.0.2.0/24`; `None` unless the address has global scope.
     fn subnet(&self) -> Option<String> {
         let start = match self.address.parse().ok().filter(|_| self.scope == "global")? {
             IpAddr::V4(one) => IpAddr::V4((one.to_bits() & !u32::MAX.unbounded_shr(self.prefix)).into()),
@@ -150,7 +150,7 @@ impl InterfaceAddress {
         self.scope == "global" && !self.is_dynamic
     }
 
-    /// As in `192.0.2.10/24`.
+    /// The address in CIDR notation, such as `192.0.2.10/24`.
     pub fn with_prefix(&self) -> String {
         format!("{}/{}", self.address, self.prefix)
     }

@@ -199,7 +199,7 @@ pub struct LoopDevice {
 }
 
 impl StorageDevice {
-    /// The UUID of what it holds, unless that is a partition table.
+    /// The UUID of the device's content, unless that is a partition table.
     pub(crate) fn uuid(&self) -> Option<&str> {
         match self.content.as_ref()? {
             DeviceContent::FileSystem(fs) => fs.uuid.as_deref(),
@@ -217,7 +217,7 @@ impl StorageDevice {
         matches!(&self.kind, DeviceKind::Partition(part) if types.contains(&part.partition_type.to_lowercase().as_str()))
     }
 
-    /// The nodes by which a job may have named it.
+    /// The device paths that a job may have used to refer to this device.
     pub(crate) fn nodes(&self) -> Vec<String> {
         let mut nodes = vec![self.name.clone()];
         if let DeviceKind::Volume(volume) = &self.kind {
@@ -248,7 +248,7 @@ impl StorageLayout {
         self.devices.iter().find(|device| device.key == key)
     }
 
-    /// The devices made directly from the device `key`, in order.
+    /// The direct children of the device `key`, in order.
     pub fn children<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a StorageDevice> {
         self.devices.iter().filter(move |device| device.parents.iter().any(|parent| parent == key))
     }
@@ -264,7 +264,7 @@ impl StorageLayout {
         self.devices.iter().filter(|one| one.key == key || own.is_some() && pool(one) == own).collect()
     }
 
-    /// The keys of the disks (and loop devices) that underlie what the device `key` holds, in order.
+    /// The keys of the disks (and loop devices) that store the content of the device `key`, in order.
     pub fn disks_below(&self, key: &str) -> Vec<String> {
         let mut open = Vec::from_iter(self.members(key).iter().rev().map(|one| one.key.clone()));
         let mut seen: Vec<String> = Vec::new();

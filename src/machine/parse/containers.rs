@@ -12,7 +12,7 @@ use crate::model::containers::{
 };
 use crate::parse::{json, text};
 
-/// A container that was restarted this often, and last within so many seconds, is in a crash loop. One restart is usual
+/// Pairs of restart count and seconds since the last restart that indicate a crash loop. A single restart is normal
 /// after a boot, when a service starts before its database.
 const CRASH_LOOPS: [(u64, i64); 2] = [(2, 60), (10, 600)];
 
@@ -78,8 +78,8 @@ fn container(item: &Value) -> Option<Container> {
     })
 }
 
-/// What is wrong with the container `item` at `now`. One that was stopped deliberately, or that exited successfully, is
-/// healthy.
+/// Describes the fault of the container `item` at `now`, if any. A container that was stopped deliberately, or
+/// exited successfully, is healthy.
 fn fault(item: &Value, now: Timestamp) -> Option<String> {
     let state = field(item, "State");
     let status = field(state, "ExitCode").as_i64().unwrap_or(0);
@@ -94,7 +94,7 @@ fn fault(item: &Value, now: Timestamp) -> Option<String> {
     let has_failed = (1..128).contains(&status)
         || [132, 134, 135, 139].contains(&status)
         || json::flag(state, "OOMKilled");
-    // Some programs exit with an error on `stop`. Had this one crashed, its restart policy would have started it again.
+    // Some programs exit with an error on `stop`. After a real crash, the restart policy would have restarted the container.
     let policy = json::text(field(field(item, "HostConfig"), "RestartPolicy"), "Name");
     let was_stopped = matches!(policy.as_deref(), Some("always" | "unless-stopped" | "on-failure"))
         && field(item, "RestartCount").as_u64() == Some(0)
@@ -169,7 +169,7 @@ pub(crate) fn parse_volumes(output: &str) -> Option<Vec<ContainerVolume>> {
     })
 }
 
-/// Reads `network inspect`; leaves out the default networks of every engine.
+/// Reads `network inspect`; omits the default networks of every engine.
 pub(crate) fn parse_networks(output: &str) -> Option<Vec<ContainerNetwork>> {
     json::list(output, |item| {
         // Docker capitalises field names; podman does not.

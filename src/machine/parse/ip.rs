@@ -63,7 +63,7 @@ fn address(item: &Value) -> Option<InterfaceAddress> {
     })
 }
 
-/// Reads `ip -j -4|-6 route show table all`; leaves out the kernel's own tables.
+/// Reads `ip -j -4|-6 route show table all`; omits the kernel's own tables.
 pub(crate) fn parse_routes(output: &str, family: &str) -> Option<Vec<NetworkRoute>> {
     json::list(output, |item| {
         let table = json::text(item, "table").unwrap_or_else(|| "main".into());

@@ -1,7 +1,7 @@
 //! Parsers for the output of programs and for files: pure functions from recorded text to the model.
 //!
 //! None of them runs a program or reads a file, so each is tested with the output of real systems
-//! (`fixtures/system`). The text is not trusted: an invalid line is left out and never causes a panic. If
+//! (`fixtures/system`). The text is not trusted: an invalid line is skipped and never causes a panic. If
 //! nothing is valid, the result is `None` or empty, and the collector reports it.
 
 pub(crate) mod accounts;

@@ -33,7 +33,7 @@ pub fn plan(request: &BareMetalRequest<'_>) -> Result<RebuildPlan, RebuildError>
     Ok(rebuild)
 }
 
-/// Returns an error if `/` is on the machine's own disks, but on no device that a rebuild could make, as with ZFS.
+/// Returns an error if `/` is on the machine's own disks, but not on a device that a rebuild can recreate, as with ZFS.
 pub fn root_blocker(storage: &StorageLayout) -> Option<RebuildError> {
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?;
     // A path below /dev that lsblk has not listed is reported as disks that were not captured.
@@ -42,7 +42,7 @@ pub fn root_blocker(storage: &StorageLayout) -> Option<RebuildError> {
     is_pooled.then(|| RebuildError::RootType { fs_type: root.fs_type.clone() })
 }
 
-/// Why no rebuild could be planned even on disks like the machine's own. `None` too if `/` is on no disk.
+/// The reason why a rebuild would be impossible even on identical disks. Also `None` if `/` is not on a disk.
 pub(crate) fn rebuild_blocker(state: &SystemState) -> Option<RebuildError> {
     let storage = &state.storage;
     if let Some(blocker) = root_blocker(storage) {
@@ -123,7 +123,7 @@ fn check_mapping(request: &BareMetalRequest<'_>) -> Result<(), RebuildError> {
                 known: request.state.storage.devices.iter().map(|device| device.key.clone()).collect(),
             });
         }
-        for what in [from, to.clone(), format!("the target called {}", mapped.to.name)] {
+        for what in [from, to.clone(), format!("the target named {}", mapped.to.name)] {
             if !seen.insert(what.clone()) {
                 return Err(RebuildError::MappedTwice { what });
             }

@@ -26,7 +26,7 @@ const BIND_MOUNTS: &[&str] = &["/dev", "/proc", "/sys", "/run"];
 const EFI_VARIABLES: &str = "/sys/firmware/efi/efivars";
 const EFI_DIRECTORY: &str = "/boot/efi";
 
-/// Makes the swap file `$0` of `$1` bytes, which backups leave out, unless its disk is left out too. On btrfs, a swap
+/// Creates the swap file `$0` of `$1` bytes, since backups exclude it, unless its disk is not rebuilt. On btrfs, a swap
 /// file must have copy-on-write disabled.
 const SWAP_FILE: &str = script!("boot/swap_file.sh").trim_ascii();
 
@@ -38,7 +38,7 @@ const FOR_ANY_HARDWARE: &str = script!("boot/any_hardware.sh").trim_ascii();
 const ROOT_BY_NAME: &str =
     r#"for node in "$1" "$(readlink -f "$1")"; do sed -i "s|root=$node\\b|root=$2|" "$0"; done"#;
 
-/// Lets the key file `$1` open the container `$0`, whose passphrase is the input.
+/// Adds the key file `$1` to the LUKS container `$0`. Reads the passphrase from standard input.
 const ADD_KEY: &str = script!("boot/add_key.sh").trim_ascii();
 
 pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
@@ -68,13 +68,13 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
         add(id, title, commands);
     }
     for (name, command) in planner.key_files() {
-        add(&format!("key-file:{name}"), &format!("let its key file open {name}"), vec![command]);
+        add(&format!("key-file:{name}"), &format!("add the key file to {name}"), vec![command]);
     }
     if !stack.options.is_same_hardware {
         match planner.initramfs() {
-            Some(command) => add("initramfs", "make the initial RAM disks for this hardware", vec![command]),
+            Some(command) => add("initramfs", "build the initial RAM disks for this hardware", vec![command]),
             None => rebuild.warnings.push(
-                "the program that made the initial RAM disk is unknown: the captured one is kept, and \
+                "the tool that built the initial RAM disk is unknown: the captured image is kept, and \
                  may lack drivers"
                     .into(),
             ),
@@ -94,7 +94,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     if loaders.is_empty() {
         rebuild
             .warnings
-            .push("no boot loader was captured, so none is installed: install one before restarting".into());
+            .push("no boot loader was captured, so none is installed: install one before rebooting".into());
     }
     for (id, title, commands) in planner.other_efi_partitions() {
         add(&id, &title, commands);
@@ -103,13 +103,13 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
         add("boot-entry", &title, vec![command]);
     }
     for swap in stack.storage().swaps.iter().filter(|swap| swap.is_file && swap.name.starts_with('/')) {
-        // The kernel does not count the page with the header.
+        // The kernel does not count the header page.
         let bytes = swap.size_bytes.div_ceil(1 << 20).saturating_mul(1 << 20).to_string();
         let command = planner.in_chroot(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
-        add(&format!("swap:{}", swap.name), &format!("make the swap file {}", swap.name), vec![command]);
+        add(&format!("swap:{}", swap.name), &format!("create the swap file {}", swap.name), vec![command]);
     }
     let inspect = ActionOperation::Inspect(planner.inspection(installed.first().copied()));
-    rebuild.actions.push(step("inspect", "check what the next boot needs", inspect, &needs));
+    rebuild.actions.push(step("inspect", "check the devices and files needed to boot", inspect, &needs));
     Ok(())
 }
 
@@ -118,7 +118,7 @@ fn bind(root: &str, path: &str, needs: &[String]) -> PlanAction {
     let operation =
         ActionOperation::Run { commands: vec![CommandLine::new(["mount", "--bind", path, &place])] };
     volatile_bind(
-        step(&format!("bind:{path}"), &format!("bind {path} below the new root"), operation, needs),
+        step(&format!("bind:{path}"), &format!("bind-mount {path} below the new root"), operation, needs),
         path,
         &place,
     )
@@ -137,7 +137,7 @@ impl BootPlanner<'_> {
         CommandLine::new(words.iter().copied()).with_chroot(self.stack.root)
     }
 
-    /// `loader` is the one that starts the machine.
+    /// `loader` is the active boot loader.
     fn inspection(&self, loader: Option<&BootLoader>) -> BootInspection {
         let stack = self.stack;
         let mut paths = Vec::new();
@@ -250,7 +250,7 @@ impl BootPlanner<'_> {
             }
             ("systemd-boot", _) => Ok(vec![self.systemd_boot(loader)]),
             (name, platform) => Err(format!(
-                "the boot loader {name} ({platform}) is not installed again: do it by hand before restarting"
+                "the boot loader {name} ({platform}) is not reinstalled: install it manually before rebooting"
             )),
         }
     }
@@ -397,7 +397,7 @@ impl BootPlanner<'_> {
         let script = script!("boot/firmware_entry.sh");
         let (node, number) = (disk_placeholder(&name), number.to_string());
         let command = CommandLine::new(["sh", "-c", script, uuid, &node, &number, &entry.label, loader]);
-        Some((format!("tell the firmware to start {}", entry.label), command))
+        Some((format!("create the UEFI boot entry {}", entry.label), command))
     }
 
     /// The target disk and partition of an entry; `None` for an image, which this machine will not boot.

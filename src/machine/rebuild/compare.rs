@@ -16,7 +16,7 @@ use crate::rebuild::request::RebuildPlan;
 use crate::rebuild::stack::DeviceStack;
 use crate::rebuild::survivors::has_fully_survived;
 
-/// A shorter serial number would be found in any text.
+/// Minimum length of a serial number to search for; a shorter one would match unrelated text.
 const NAME_MIN_BYTES: usize = 8;
 
 pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
@@ -42,9 +42,9 @@ pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) 
             _ if points.is_empty() => continue,
             (None, Some(here)) if has_fully_survived(storage, &stack.survivors, &disk.key) => {
                 rebuild.hardware.kept_disks.push(disk.key.clone());
-                format!("{here}, KEPT as it is")
+                format!("{here}, KEPT unchanged")
             }
-            (None, Some(here)) => format!("{here}, incomplete, and not touched"),
+            (None, Some(here)) => format!("{here}, incomplete, left unchanged"),
             (None, None) => "NONE".into(),
         };
         let points = Vec::from_iter(points).join(" ");
@@ -70,12 +70,12 @@ pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) 
     let doubtful =
         BTreeSet::from_iter(stack.survivors.values().filter(|here| may_be_unfinished(stack, here)));
     rebuild.hardware.lacks.extend(doubtful.into_iter().map(|here| {
-        format!("{here} is kept, but an earlier rebuild may have made it, and left it half filled; if so, rebuild on it too")
+        format!("{here} is kept, but an earlier rebuild may have left it partly restored; if so, rebuild on it too")
     }));
     check_duplicate_uuids(stack, &mut rebuild.warnings)
 }
 
-/// A rebuild gives its disks the old UUIDs before it fills them. If serial numbers cannot distinguish such a disk from
+/// A rebuild gives its disks the old UUIDs before it restores their data. If serial numbers cannot distinguish such a disk from
 /// the original, it is suspect if a target disk also has old UUIDs.
 fn may_be_unfinished(stack: &DeviceStack<'_>, here: &str) -> bool {
     let present = &stack.options.machine;
@@ -89,7 +89,7 @@ fn may_be_unfinished(stack: &DeviceStack<'_>, here: &str) -> bool {
     }
 }
 
-/// An old disk that is replaced, and still there, has the UUIDs of the new one.
+/// Detects a replaced disk that is still connected, and so has the same UUIDs as its replacement.
 fn check_duplicate_uuids(stack: &DeviceStack<'_>, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
     let mut disks = BTreeSet::new();
     for here in &stack.options.machine.signatures {
@@ -106,7 +106,7 @@ fn check_duplicate_uuids(stack: &DeviceStack<'_>, warnings: &mut Vec<String>) ->
     }
     let warn = |disk| {
         format!(
-            "{disk} is an old disk with the same UUIDs: disconnect it before restarting, or the machine may use that one"
+            "{disk} is an old disk with the same UUIDs: disconnect it before rebooting, or the machine may use it instead"
         )
     };
     warnings.extend(disks.into_iter().map(warn));
@@ -123,7 +123,7 @@ pub(super) fn compare_firmware(stack: &DeviceStack<'_>, hardware: &mut HardwareC
     };
     let was = word(first.platform.ends_with("efi"), boot.secure_boot == Some(true));
     if stack.targets_only_images() {
-        return hardware.add("firmware", was.into(), "not known".into());
+        return hardware.add("firmware", was.into(), "unknown".into());
     }
     let is_secure = stack.options.machine.has_secure_boot;
     let is = word(is_uefi, is_secure);
@@ -131,11 +131,11 @@ pub(super) fn compare_firmware(stack: &DeviceStack<'_>, hardware: &mut HardwareC
     let has_shim =
         boot.loaders.iter().flat_map(|loader| &loader.efi_programs).any(|program| program.contains("/shim"));
     hardware.lacks.extend(if boot.loaders.iter().all(|loader| loader.platform.ends_with("efi") != is_uefi) {
-        Some(format!("the machine started by {was}, and this rescue system by {is}: set the firmware to {was} before restarting"))
+        Some(format!("the old machine booted with {was}, but this rescue system uses {is}: set the firmware to {was} before rebooting"))
     } else if is_secure && boot.secure_boot != Some(true) && !has_shim {
-        Some("the machine has no signed boot loader: switch Secure Boot off before restarting".into())
+        Some("the machine has no signed boot loader: disable Secure Boot before rebooting".into())
     } else if !is_uefi && stack.mapping.iter().any(|(key, new)| stack.holds_root(key) && new.sector_bytes > 512) {
-        Some("a BIOS does not start from a disk with sectors of 4096 bytes".into())
+        Some("a BIOS cannot boot from a disk with 4096-byte sectors".into())
     } else {
         None
     });

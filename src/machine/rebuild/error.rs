@@ -10,11 +10,11 @@ pub enum RebuildError {
     #[error("the captured machine had no disk {identity}; it had {}", list(known))]
     NoSuchDisk { identity: DiskIdentity, known: Vec<String> },
     #[error(
-        "{identity} could be any of {}; name the disk by its serial number or WWN (lsblk -o NAME,SERIAL,WWN)",
+        "{identity} could be any of {}; specify the disk by its serial number or WWN (lsblk -o NAME,SERIAL,WWN)",
         list(matches)
     )]
     Ambiguous { identity: DiskIdentity, matches: Vec<String> },
-    #[error("{what} appears twice in the mapping of disks; each disk can replace only one")]
+    #[error("{what} appears twice in the disk mapping; each disk can replace only one other disk")]
     MappedTwice { what: String },
     #[error(
         "{target} is protected and is never written to; choose another disk, or unprotect it in the plan \
@@ -23,7 +23,7 @@ pub enum RebuildError {
     Protected { target: String },
     #[error("the captured state does not describe the {what} ({why}), so they cannot be recreated")]
     NotCaptured { what: &'static str, why: String },
-    #[error("{what} was on the disk {disk}, which no entry of the mapping replaces; add one for it")]
+    #[error("{what} was on the disk {disk}, which has no replacement; add that disk to the mapping")]
     Unmapped { what: String, disk: String },
     #[error(
         "{target} is too small to replace {disk}: it has {}, and {} more are needed{hint}",
@@ -34,21 +34,22 @@ pub enum RebuildError {
     #[error("the new disks are too small for the volume group {group}: {} more are needed", size(*missing_bytes))]
     GroupTooSmall { group: String, missing_bytes: u64 },
     #[error(
-        "{disk} still has a part of the volume group {group}, which cannot exist twice; disconnect that disk, or rebuild on it"
+        "{disk} still contains part of the volume group {group}, which would conflict with the new one; disconnect that disk, \
+         or rebuild on it"
     )]
     DuplicateGroup { disk: String, group: String },
     #[error(
-        "{device} held {what}, which lifeboat cannot recreate; leave its disk out of the mapping, or create \
-         it by hand"
+        "{device} contained {what}, which lifeboat cannot recreate; omit its disk from the mapping, or create \
+         it manually"
     )]
     Unsupported { device: String, what: String },
     #[error(
-        "/ is on {fs_type}, which lifeboat cannot recreate; install the system again, and then use `rescue --target /`"
+        "/ is on {fs_type}, which lifeboat cannot recreate; reinstall the system, and then use `rescue --target /`"
     )]
     RootType { fs_type: String },
     #[error(
-        "the volume {volume} is of the type {segment_type}, which can be recreated only from LVM's own \
-         backup of its group, on disks that are not smaller"
+        "the volume {volume} has type {segment_type}, which can be recreated only from LVM's metadata \
+         backup of its group, on disks at least as large as the originals"
     )]
     Volume { volume: String, segment_type: String },
     #[error("the captured state has an invalid {what}, {name:?}; the snapshot may have been tampered with")]
@@ -71,7 +72,7 @@ impl RebuildError {
 
 fn list(names: &[String]) -> String {
     match names {
-        [] => "none at all".to_owned(),
+        [] => "none".to_owned(),
         names => names.join("; "),
     }
 }

@@ -10,11 +10,11 @@ use crate::rebuild::features::is_mkfs_feature;
 #[serde(deny_unknown_fields)]
 pub struct RebuildExpectations {
     pub devices: Vec<ExpectedDevice>,
-    /// The names by which fstab and crypttab may know the devices that have survived.
+    /// The names that fstab and crypttab may use for the surviving devices.
     pub survivors: Vec<String>,
     /// The serial numbers and hardware addresses that the new machine does not have.
     pub old_names: Vec<String>,
-    /// The drivers and bus addresses of the network interfaces that are gone. Settings that match an interface by those
+    /// The drivers and bus addresses of the network interfaces that no longer exist. Settings that match an interface by those
     /// will not find the new one.
     pub old_cards: Vec<String>,
 }
@@ -23,7 +23,7 @@ pub struct RebuildExpectations {
 #[serde(deny_unknown_fields)]
 pub struct ExpectedDevice {
     pub title: String,
-    /// Its node during the rebuild; it may name a target disk.
+    /// The device node during the rebuild; may contain a target disk placeholder.
     pub node: String,
     /// The properties of the old device that the new one must have too.
     facts: Vec<String>,
@@ -33,7 +33,7 @@ pub struct ExpectedDevice {
 
 fn facts(device: &StorageDevice) -> Vec<String> {
     let kind = match &device.kind {
-        DeviceKind::Raid(raid) => Some(format!("the level {} with {} members", raid.level, raid.devices)),
+        DeviceKind::Raid(raid) => Some(format!("RAID level {} with {} members", raid.level, raid.devices)),
         DeviceKind::Volume(volume) if !device.is_snapshot() => {
             Some(format!("the type {}", volume.segment_type))
         }
@@ -41,7 +41,7 @@ fn facts(device: &StorageDevice) -> Vec<String> {
     };
     let (content, label) = match &device.content {
         Some(DeviceContent::FileSystem(fs)) => {
-            (Some(format!("a file system of the type {}", fs.fs_type)), fs.label.as_ref())
+            (Some(format!("a file system of type {}", fs.fs_type)), fs.label.as_ref())
         }
         Some(DeviceContent::Swap(swap)) => (Some("swap".into()), swap.label.as_ref()),
         _ => (None, None),
@@ -71,11 +71,11 @@ impl ExpectedDevice {
         Some(expected).filter(|expected| !expected.facts.is_empty())
     }
 
-    /// How the device that was `made` differs.
+    /// Lists how the newly created device `made` differs from the expected one.
     pub fn differences(&self, made: Option<&StorageDevice>) -> Vec<String> {
         let title = &self.title;
         let Some(made) = made else {
-            return vec![format!("{title} is not among the devices that lsblk lists")];
+            return vec![format!("{title} is not listed by lsblk")];
         };
         let has = facts(made);
         let lost = self
@@ -89,7 +89,7 @@ impl ExpectedDevice {
         let gained = features(made).iter().filter(is_new);
         lost.chain(
             gained.map(|name| {
-                format!("{title} has gained the feature {name}, which its own kernel may not know")
+                format!("{title} has gained the feature {name}, which the restored kernel may not support")
             }),
         )
         .collect()

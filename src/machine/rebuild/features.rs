@@ -1,4 +1,4 @@
-//! The features of file systems that are chosen when they are made.
+//! File system features that are chosen at `mkfs` time.
 
 /// The ext2/3/4 features passed to `mkfs`. Any others are runtime state or implied by this list.
 pub(super) const EXT_FEATURES: &[&str] = &[
@@ -46,12 +46,12 @@ pub(super) const XFS_FEATURES: &[(&str, &str)] = &[
     ("ftype", "-n"),
     ("parent", "-n"),
 ];
-/// Features of btrfs that `mkfs` has come to enable by default, or will.
+/// btrfs features that newer versions of `mkfs` enable by default, or will.
 pub(super) const BTRFS_FEATURES: &[&str] = &["no-holes", "free-space-tree", "block-group-tree"];
 
-/// Whether `feature` is chosen when a file system is made, and not by its use.
+/// Whether `feature` is chosen at `mkfs` time, rather than set while the file system is in use.
 pub(super) fn is_mkfs_feature(feature: &str) -> bool {
-    // mke2fs and the kernel set these by the sizes.
+    // mke2fs and the kernel set these automatically, depending on sizes.
     let is_ext = EXT_FEATURES.contains(&feature) && !["large_file", "ext_attr"].contains(&feature);
     is_ext || BTRFS_FEATURES.contains(&feature) || XFS_FEATURES.iter().any(|(name, _)| *name == feature)
 }

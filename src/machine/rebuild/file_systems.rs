@@ -35,7 +35,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
             Some(DeviceContent::Swap(swap)) => Some(swap_area(stack, device, swap)),
             Some(DeviceContent::Other { name, .. }) => {
                 rebuild.warnings.push(format!(
-                    "{} held {name}, which is not recreated: the device stays empty",
+                    "{} contained {name}, which is not recreated: the device stays empty",
                     stack.title(device)
                 ));
                 None
@@ -89,7 +89,7 @@ fn swap_area(stack: &DeviceStack<'_>, device: &StorageDevice, swap: &SwapArea) -
     argv.extend(swap.uuid.iter().map(|uuid| format!("--uuid={uuid}")));
     argv.extend(swap.label.iter().filter(|label| !label.is_empty()).map(|label| format!("--label={label}")));
     argv.push(node.clone());
-    let title = format!("make the swap space {}", device.name);
+    let title = format!("create the swap space {}", device.name);
     let check = uuid_check(&node, swap.uuid.as_deref());
     PlanAction {
         id: format!("mkswap:{}", device.name),
@@ -108,18 +108,18 @@ fn file_system(
     if nodes.len() > 1 && fs.profiles.is_empty() {
         let title = stack.title(device);
         rebuild.hardware.lacks.push(format!(
-            "the backup does not say whether {title} was mirrored, so it is not; see btrfs-balance(8)"
+            "the backup does not record whether {title} was mirrored, so it is recreated without mirroring; see btrfs-balance(8)"
         ));
     }
     let Some(argv) = mkfs::command(stack, device, fs) else {
-        let what = format!("a file system of the type {}", fs.fs_type);
+        let what = format!("a file system of type {}", fs.fs_type);
         return Err(RebuildError::Unsupported { device: stack.title(device).to_owned(), what });
     };
     let mut commands = vec![CommandLine::new(argv.into_iter().chain(nodes.iter().cloned()))];
     if fs.fs_type == "btrfs" {
         commands.extend(subvolumes(fs, &nodes[0], &mut rebuild.warnings));
     }
-    let title = format!("make the {} file system of {}", fs.fs_type, stack.title(device));
+    let title = format!("create the {} file system of {}", fs.fs_type, stack.title(device));
     // blkid cannot tell whether the subvolumes exist, so a btrfs with subvolumes gets no check.
     let check = uuid_check(&nodes[0], fs.uuid.as_deref()).filter(|_| fs.subvolumes.is_empty());
     let mut action = PlanAction { check, ..step(stack, device, title, commands) };

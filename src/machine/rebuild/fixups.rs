@@ -5,7 +5,7 @@ use crate::model::storage::{DeviceKind, StorageDevice};
 use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
-/// The steps, each with its id and title. They run in the rebuilt system, before its initial RAM disk is made.
+/// The steps, each with its id and title. They run in the rebuilt system, before its initial RAM disk is built.
 pub(super) fn steps(
     stack: &DeviceStack<'_>,
     warnings: &mut Vec<String>,
@@ -40,7 +40,7 @@ pub(super) fn steps(
             ),
             answer("grub-efi/install_devices", StorageDevice::is_efi_partition),
         ];
-        steps.push(("install-devices", "tell GRUB's upgrades of the new disks", commands));
+        steps.push(("install-devices", "configure GRUB upgrades to use the new disks", commands));
     }
     if has("cloud-init") {
         let mut addresses = stack.state.network.uplink().into_iter().flat_map(|uplink| &uplink.addresses);
@@ -49,13 +49,13 @@ pub(super) fn steps(
         lines.extend(is_fixed.then(|| "network: {config: disabled}".to_owned()));
         steps.push((
             "cloud-init",
-            "keep cloud-init from making another machine of this one",
+            "prevent cloud-init from resetting the machine's identity",
             vec![inside(script!("fixups/cloud_init.sh"), lines)],
         ));
         warnings.push(format!(
             "on a new instance, cloud-init runs its user data again; /etc/cloud/cloud.cfg.d/99_lifeboat.cfg keeps the host name{} \
              and the SSH host keys",
-            if is_fixed { ", the address" } else { "" }
+            if is_fixed { ", the IP address" } else { "" }
         ));
     }
     steps

@@ -19,7 +19,7 @@ pub struct TargetMachine {
     /// The signatures on the disks that are overwritten.
     pub overwritten: Vec<DeviceSignature>,
     pub has_secure_boot: bool,
-    /// What `mkfs` says about its features, by the type of file system.
+    /// The `mkfs` help text that lists its features, by file system type.
     pub mkfs_help: BTreeMap<String, String>,
 }
 
@@ -30,7 +30,7 @@ pub struct TargetInterface {
     pub driver: Option<String>,
     /// `None` while the interface is down.
     pub has_link: Option<bool>,
-    /// The networks on which the rescue system uses it.
+    /// The subnets on which the rescue system uses this interface.
     pub subnets: Vec<String>,
 }
 
@@ -46,7 +46,7 @@ pub struct HardwareComparison {
     /// The old nodes of the devices that have survived.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept_nodes: Vec<String>,
-    /// What keeps the rebuilt machine from working as the old one did.
+    /// Problems that prevent the rebuilt machine from working as the old one did.
     pub lacks: Vec<String>,
 }
 

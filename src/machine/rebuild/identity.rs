@@ -13,13 +13,13 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     let mut add = |id: &str, title: &str, operation: ActionOperation| {
         rebuild.actions.push(step(id, title, operation, &needs));
     };
-    add("skeleton", "make the mount points for virtual file systems", skeleton(stack.root));
+    add("skeleton", "create the mount points for virtual file systems", skeleton(stack.root));
     if !rebuild.hardware.kept.is_empty() {
         // The next steps need /var/tmp, which may be on such a disk.
         let points = rebuild.hardware.kept.iter().map(String::as_str);
         let points = points.chain(rebuild.hardware.is_on_surviving_fs("/var/tmp").then_some("/var/tmp"));
         let command = CommandLine::new(["mkdir", "-p"].into_iter().chain(points)).with_chroot(stack.root);
-        add("skeleton:kept", "make the mount points of the disks that have survived", vec![command].into());
+        add("skeleton:kept", "create the mount points for the surviving disks", vec![command].into());
     }
     rewrite_tables(stack, &mut add);
     rewrite_resume_device(stack, &mut add);
@@ -27,14 +27,14 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     if !values.is_empty() {
         let (root, rewrite) = (stack.root.to_owned(), Rewrite::Field { field: 3, values });
         let operation = ActionOperation::RewriteFile { root, path: "/etc/fstab".into(), rewrite };
-        add("fstab:subvolumes", "name subvolumes by their paths in /etc/fstab", operation);
+        add("fstab:subvolumes", "refer to subvolumes by path in /etc/fstab", operation);
     }
     change_identity(stack, &mut add)?;
     let selinux = stack.state.settings.selinux.as_ref();
     if selinux.is_some_and(|selinux| selinux.configured.as_deref() != Some("disabled")) {
         add(
             "relabel",
-            "ask SELinux for new labels at the first boot",
+            "schedule SELinux relabelling for the first boot",
             file(stack, "/.autorelabel", "", 0o644),
         );
     }
@@ -92,7 +92,7 @@ fn rewrite_tables(stack: &DeviceStack<'_>, add: &mut impl FnMut(&str, &str, Acti
             rewrite,
         };
         if !values.is_empty() {
-            let title = format!("name disks by UUID in {path}");
+            let title = format!("refer to disks by UUID in {path}");
             add(name, &title, rewrite(Rewrite::Field { field, values }));
         }
         if !gone.is_empty() {
@@ -118,7 +118,7 @@ fn rewrite_resume_device(stack: &DeviceStack<'_>, add: &mut impl FnMut(&str, &st
         let rewrite = Rewrite::Words { words: words.clone(), ignore_case: false };
         let operation =
             ActionOperation::RewriteFile { root: stack.root.to_owned(), path: path.into(), rewrite };
-        add(&format!("resume:{path}"), &format!("name swap by UUID in {path}"), operation);
+        add(&format!("resume:{path}"), &format!("refer to swap by UUID in {path}"), operation);
     }
 }
 
@@ -189,7 +189,7 @@ fn change_identity(
         // An empty file makes the first boot create an id; a missing file would also start first-time setup.
         add(
             "machine-id",
-            "let the first boot make a new machine-id",
+            "generate a new machine-id at the first boot",
             file(stack, "/etc/machine-id", "", 0o444),
         );
         let script = "test -L \"$0\" || rm -f \"$0\"";
@@ -200,7 +200,7 @@ fn change_identity(
     if identity.new_ssh_host_keys {
         let script = "rm -f /etc/ssh/ssh_host_*; ssh-keygen -A";
         let commands = vec![CommandLine::new(["sh", "-c", script]).with_chroot(stack.root)];
-        add("ssh-host-keys", "make new SSH host keys", commands.into());
+        add("ssh-host-keys", "generate new SSH host keys", commands.into());
     }
     Ok(())
 }

@@ -13,27 +13,27 @@ use crate::parse::mounts::{parse_crypttab, parse_fstab};
 use crate::rebuild::expectations::RebuildExpectations;
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
-/// What `blkid -p -o export` prints, what fstab calls it, and its directory in /dev/disk.
+/// For each tag: its name in `blkid -p -o export`, its name in fstab, and its directory in /dev/disk.
 const TAGS: [(&str, &str, &str); 4] = [
     ("UUID", "UUID", "by-uuid"),
     ("LABEL", "LABEL", "by-label"),
     ("PART_ENTRY_UUID", "PARTUUID", "by-partuuid"),
     ("PART_ENTRY_NAME", "PARTLABEL", "by-partlabel"),
 ];
-/// Devices that the machine has without any disk.
+/// Devices that exist without a disk.
 const DISKLESS: [&str; 6] = ["/dev/zram", "/dev/root", "/dev/shm", "/dev/cdrom", "/dev/sr", "/dev/fuse"];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootInspection {
     pub root: String,
-    /// The new devices, as the rescue system has them; they may name target disks.
+    /// The nodes of the new devices in the rescue system; may contain target disk placeholders.
     pub nodes: Vec<String>,
     /// The paths that arrays, volumes and containers have on any hardware.
     pub paths: Vec<String>,
-    /// The configuration of GRUB, if that starts the machine.
+    /// GRUB's configuration file, if the machine boots with GRUB.
     pub grub: Option<String>,
-    /// Where the EFI system partition is mounted, if UEFI starts the machine.
+    /// Where the EFI system partition is mounted, if the machine boots with UEFI.
     pub efi: Option<String>,
     /// The kernels that had an initial RAM disk, each with its path.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -51,7 +51,7 @@ struct BootInspector<'a> {
 }
 
 impl BootInspection {
-    /// What will stop the boot. `probed` is what `blkid -p -o export` says of the new devices.
+    /// Lists the problems that would prevent booting. `probed` is the output of `blkid -p -o export` for the new devices.
     pub fn faults(&self, probed: &str) -> Vec<String> {
         let tag = |line: &str| {
             let (key, value) = line.split_once('=')?;
@@ -113,7 +113,7 @@ impl BootInspector<'_> {
             || TAGS.iter().any(|(_, tag, _)| known.starts_with(&format!("{tag}=")));
         let is_diskless = DISKLESS.iter().any(|start| name.starts_with(start));
         if is_device && !is_diskless && !name.contains('$') && !self.names.contains(&known) {
-            self.faults.push(format!("{file} names {name}, which is not on the new disks"));
+            self.faults.push(format!("{file} refers to {name}, which is not on the new disks"));
         }
     }
 
@@ -135,7 +135,7 @@ impl BootInspector<'_> {
     fn loader(&mut self) {
         let efi = self.inspection.efi.as_deref();
         if let Some(efi) = efi.filter(|efi| self.files_in(&format!("{efi}/EFI/BOOT"), ".efi").is_empty()) {
-            self.faults.push(format!("{efi}/EFI/BOOT has no program for the firmware to start"));
+            self.faults.push(format!("{efi}/EFI/BOOT contains no EFI program for the firmware to boot"));
         }
         let places = || ["/boot"].into_iter().chain(efi);
         let entries = places().flat_map(|place| self.files_in(&format!("{place}/loader/entries"), ".conf"));
@@ -143,7 +143,7 @@ impl BootInspector<'_> {
         let has_whole_kernel =
             places().any(|place| !self.files_in(&format!("{place}/EFI/Linux"), ".efi").is_empty());
         if !files.iter().any(|file| self.first_entry(file)) && !has_whole_kernel {
-            self.faults.push("the boot loader has no entry that starts a kernel".into());
+            self.faults.push("the boot loader has no entry that boots a kernel".into());
         }
         for (kernel, initramfs) in &self.inspection.kernels {
             if self.has(kernel) && !self.has(initramfs) {
@@ -151,11 +151,11 @@ impl BootInspector<'_> {
             }
         }
         if !["/sbin/init", "/usr/sbin/init", "/usr/lib/systemd/systemd"].iter().any(|init| self.has(init)) {
-            self.faults.push("there is no /sbin/init".into());
+            self.faults.push("/sbin/init is missing".into());
         }
     }
 
-    /// Checks `file` up to the end of its first entry; later ones may be of other systems. False if it has none.
+    /// Checks `file` up to the end of its first entry; later entries may boot other systems. False if it has no entry.
     fn first_entry(&mut self, file: &str) -> bool {
         let mut has_kernel = false;
         for line in self.text(file).lines() {
@@ -185,14 +185,14 @@ impl BootInspector<'_> {
         has_kernel
     }
 
-    /// `path` begins at the top of a file system, which may be /boot, or lie above the subvolume that is mounted.
+    /// `path` is relative to the root of a file system, which may be /boot, or a parent of the mounted subvolume.
     fn expect_file(&mut self, file: &str, path: &str) {
         let ends = || path.match_indices('/').map(|(at, _)| &path[at..]);
         let places = ["", "/boot"].into_iter().chain(self.inspection.efi.as_deref());
         let is_there =
             places.flat_map(|place| ends().map(move |end| format!("{place}{end}"))).any(|it| self.has(&it));
         if !is_there && !path.contains('$') {
-            self.faults.push(format!("{file} names {path}, which is not there"));
+            self.faults.push(format!("{file} refers to {path}, which is missing"));
         }
     }
 }
@@ -242,15 +242,15 @@ mod tests {
     fn whatever_the_boot_needs_and_lacks_is_named() {
         assert_eq!(faults("nothing", "at all"), [""; 0]);
         for (old, new, fault) in [
-            ("root=/dev/mapper/vg-root", "root=/dev/loop0p1", "grub.cfg names /dev/loop0p1"),
-            ("=root AB-12", "=root CD-34", "grub.cfg names UUID=CD-34"),
-            ("noauto", "defaults", "fstab names /dev/sdb1"),
-            ("77-01", "77-02", "crypttab names PARTUUID=77-02"),
-            ("@/boot/initrd-6", "initrd-5", "names /initrd-5, which is not there"),
+            ("root=/dev/mapper/vg-root", "root=/dev/loop0p1", "grub.cfg refers to /dev/loop0p1"),
+            ("=root AB-12", "=root CD-34", "grub.cfg refers to UUID=CD-34"),
+            ("noauto", "defaults", "fstab refers to /dev/sdb1"),
+            ("77-01", "77-02", "crypttab refers to PARTUUID=77-02"),
+            ("@/boot/initrd-6", "initrd-5", "refers to /initrd-5, which is missing"),
             ("boot/grub/grub.cfg", "elsewhere", "no entry"),
-            ("boot/efi/EFI/BOOT/BOOTX64.EFI", "elsewhere", "no program for the firmware"),
+            ("boot/efi/EFI/BOOT/BOOTX64.EFI", "elsewhere", "no EFI program for the firmware"),
             ("boot/ramdisk", "elsewhere", "lacks its initial RAM disk"),
-            ("sbin/init", "elsewhere", "no /sbin/init"),
+            ("sbin/init", "elsewhere", "/sbin/init is missing"),
         ] {
             let found = faults(old, new);
             assert!(found.len() == 1 && found[0].contains(fault), "{new}: {found:?}");

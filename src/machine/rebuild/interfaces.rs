@@ -16,7 +16,7 @@ use crate::rebuild::rewrite::Rewrite;
 use crate::rebuild::stack::DeviceStack;
 
 const NAME_MAX_BYTES: usize = 15;
-/// Where installers and guides put hardware addresses, besides the files of the network's manager.
+/// Files where installers and guides put MAC addresses, besides the network manager's configuration.
 const OTHER_FILES: [&str; 3] = [
     "/etc/udev/rules.d/70-persistent-net.rules",
     "/etc/cloud/cloud.cfg.d/50-curtin-networking.cfg",
@@ -101,8 +101,8 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
             named_by_kernel(name, &stack.options.machine.interfaces).filter(|first| first.mac != new.mac)
         {
             rebuild.hardware.lacks.push(format!(
-                "the kernel gives the name {name} to the card {0}, and udev may fail to pass it on to {1}; move the cable to {0}, \
-                 and choose that card",
+                "the kernel gives the name {name} to the interface {0}, and udev may fail to reassign it to {1}; move the cable to {0}, \
+                 and choose that interface",
                 first.mac, new.mac
             ));
         }
@@ -123,7 +123,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
             ActionOperation::RewriteFile { root: stack.root.to_owned(), path: path.to_owned(), rewrite };
         let action = step(
             &format!("network:{path}"),
-            &format!("name the new cards in {path}"),
+            &format!("update the MAC addresses in {path}"),
             operation,
             &rebuild.mounts,
         );
@@ -173,24 +173,24 @@ fn compare(
         Some(new) => {
             if is_leased && old.hardware_mac() != Some(&new.mac) {
                 rebuild.warnings.push(format!(
-                    "{name} may get another address: if the DHCP server reserves one, tell it {}",
+                    "{name} may get a different IP address: if it has a DHCP reservation, change the reservation to {}",
                     new.mac
                 ));
             }
             if new.has_link == Some(false) {
-                rebuild.warnings.push(format!("the card that replaces {name}, {}, has no cable", new.mac));
+                rebuild.warnings.push(format!("the interface that replaces {name}, {}, has no link", new.mac));
             }
-            format!("{} {}{}", new.name, new.mac, if new.has_link == Some(false) { ", NO CABLE" } else { "" })
+            format!("{} {}{}", new.name, new.mac, if new.has_link == Some(false) { ", NO LINK" } else { "" })
         }
         None if stack.targets_only_images() => {
             rebuild.warnings.push(format!(
-                "the system expects its network card {name}; for a machine with another, add --interface {name}=HARDWARE-ADDRESS"
+                "the system expects its original interface {name}; for different hardware, add --interface {name}=HARDWARE-ADDRESS"
             ));
-            "not known".into()
+            "unknown".into()
         }
         None => {
             rebuild.hardware.lacks.push(format!(
-                "no network card takes the place of {name}, so the machine will not be on that network"
+                "no network interface replaces {name}, so the machine will not be on that network"
             ));
             "NONE".into()
         }

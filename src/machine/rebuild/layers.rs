@@ -33,7 +33,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
                 rebuild.actions.extend(lvm::group(stack, &volume.group)?);
             }
             DeviceKind::Other { name } => {
-                return Err(unsupported(device, &format!("a device of the type {name}")));
+                return Err(unsupported(device, &format!("a device of type {name}")));
             }
             _ => {}
         }
@@ -59,7 +59,7 @@ fn array(
     raid: &Raid,
 ) -> Result<[PlanAction; 2], RebuildError> {
     if !raid.level.starts_with("raid") && raid.level != "linear" {
-        return Err(unsupported(device, &format!("an array of the level {}", raid.level)));
+        return Err(unsupported(device, &format!("an array with RAID level {}", raid.level)));
     }
     let name = device.name.as_str();
     let mut argv: Vec<String> = ["mdadm", "--create", name, "--run", "--force"].map(Into::into).to_vec();
@@ -87,7 +87,7 @@ fn array(
         option("bitmap", raid.bitmap.as_deref().filter(|bitmap| *bitmap == "internal").unwrap_or("none"));
     }
     if stack.targets_only_images() && raid.level == "raid1" {
-        // Copying one empty image to the other would fill it.
+        // The initial sync would copy one empty image to the other, and so allocate all of its blocks.
         argv.push("--assume-clean".into());
     }
     let mut needs = Vec::new();
@@ -111,7 +111,7 @@ fn array(
     argv.extend(slots);
     argv.extend(spares);
     let exists = DoneCheck::Succeeds(guarded_command(ASSEMBLED, "", &own));
-    let title = format!("make the {} array {name}", raid.level);
+    let title = format!("create the {} array {name}", raid.level);
     let create = PlanAction {
         check: Some(exists.clone()),
         needs,
@@ -119,7 +119,7 @@ fn array(
     };
     let uuid = format!("--uuid={}", raid.uuid);
     let assemble = ["mdadm", "--assemble", "--run", name, &uuid].into_iter().chain(own[2..].iter().copied());
-    let (id, title) = (format!("assemble:{name}"), format!("start the array {name}"));
+    let (id, title) = (format!("assemble:{name}"), format!("assemble the array {name}"));
     let assemble = PlanAction {
         check: Some(exists),
         release: vec![guarded_command(ASSEMBLED, "mdadm --stop \"$0\"", &own)],
@@ -152,7 +152,7 @@ fn container(
         Some(file) => restore_header(&node, &luks.uuid, &format!("{DIRECTORY}/{file}")),
         None => {
             warnings.push(format!(
-                "the LUKS container {name} gets a new key, opened by the passphrase that is asked for; its \
+                "the LUKS container {name} gets a new key, unlocked by the passphrase that you enter; its \
                  other key slots and tokens are not restored"
             ));
             vec![CommandLine {
@@ -162,7 +162,7 @@ fn container(
         }
     };
     let uuid = CommandLine::new(["cryptsetup", "luksUUID", &node]);
-    let (id, title) = (format!("luks:{name}"), format!("make the LUKS container {name}"));
+    let (id, title) = (format!("luks:{name}"), format!("create the LUKS container {name}"));
     let create = PlanAction {
         check: Some(DoneCheck::Prints { command: uuid, text: luks.uuid.clone() }),
         needs: vec![stack.ready_action_id(&below.key)],
@@ -212,7 +212,7 @@ fn format_luks(node: &str, luks: &Luks, sector_bytes: u32) -> CommandLine {
         option("label", luks.label.clone());
         option("subsystem", luks.subsystem.clone());
         option("sector-size", luks.sector_bytes.map(|bytes| bytes.max(sector_bytes).to_string()));
-        // GRUB, which may have to open it, does not know the default of newer tools.
+        // GRUB may have to unlock the container, and does not support the default KDF of newer tools.
         option("pbkdf", luks.slots.first().and_then(|slot| slot.kdf.clone()));
     }
     argv.push(node.to_owned());

@@ -102,8 +102,8 @@ fn place_partitions<'a>(
         let refuse = |missing: u64| {
             let (missing, hint) = match (stack.options.resize, flexible) {
                 (_, None) => (used - end, ""),
-                (ResizePolicy::Fit, _) => (missing, ", even with its file systems made smaller"),
-                _ => (used - end, "; or let a file system become smaller: room = \"fit\""),
+                (ResizePolicy::Fit, _) => (missing, ", even after shrinking its file systems"),
+                _ => (used - end, "; or allow file systems to shrink with room = \"fit\""),
             };
             too_small(mapped, disk, mapped.to.size_bytes.saturating_add(missing), hint)
         };
@@ -186,7 +186,7 @@ fn growable_partition<'a>(
     can.max_by_key(|(device, _)| (stack.holds_root(&device.key), device.size_bytes)).copied()
 }
 
-/// The position of a partition, after each of the old ones has changed its size. An extended one changes with those in it.
+/// The position of a partition after applying `changes` in size. An extended partition resizes with its logical ones.
 fn shifted(old: PartitionExtent, changes: &[(PartitionExtent, i128)]) -> PartitionExtent {
     let moved = |bytes: u64| {
         let change: i128 =
@@ -197,12 +197,13 @@ fn shifted(old: PartitionExtent, changes: &[(PartitionExtent, i128)]) -> Partiti
     PartitionExtent { start_bytes, size_bytes: moved(old.end_bytes()).saturating_sub(start_bytes) }
 }
 
-/// The first sector that a GPT leaves to partitions.
+/// The first sector available for partitions in a GPT.
 pub(super) fn first_usable(sector_bytes: u64) -> u64 {
     2 + GPT_ENTRIES_BYTES.div_ceil(sector_bytes)
 }
 
-/// Trims a partition to the larger sectors of its new disk. An extended one begins earlier: its first sector has a table.
+/// Aligns a partition to the larger sectors of its new disk. An extended partition starts earlier instead, because its
+/// first sector contains a partition table.
 fn align_to_sectors(
     place: PartitionExtent,
     part: &Partition,

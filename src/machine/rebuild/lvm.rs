@@ -52,7 +52,7 @@ pub(super) fn group(stack: &DeviceStack<'_>, name: &str) -> Result<Vec<PlanActio
     let own: Vec<&str> = std::iter::once(name).chain(on.iter().map(String::as_str)).collect();
     let elsewhere = "{ echo \"the volume group $0 is not on the target disks alone\" >&2; exit 1; }";
     let known = guarded_command(&format!("{ON_TARGETS} || {elsewhere}"), "", &own);
-    let (id, title) = (format!("volumes:{name}"), format!("make the volume group {name}"));
+    let (id, title) = (format!("volumes:{name}"), format!("create the volume group {name}"));
     let create = PlanAction {
         // No check: an interruption may leave volumes missing, so the action must be repeated.
         check: None,
@@ -68,7 +68,7 @@ pub(super) fn group(stack: &DeviceStack<'_>, name: &str) -> Result<Vec<PlanActio
     let all_there = "printenv VOLUMES | while read -r at; do test -b \"$at\" || exit 1; done";
     let check = guarded_command(&format!("{all_there} && {ON_TARGETS}"), "", &own);
     let check = check.variable("VOLUMES", &nodes.join("\n"));
-    let (id, title) = (format!("activate:{name}"), format!("bring up the volume group {name}"));
+    let (id, title) = (format!("activate:{name}"), format!("activate the volume group {name}"));
     let commands = vec![known, CommandLine::new(["vgchange", "--activate", "y", name])];
     let activate = PlanAction {
         check: Some(DoneCheck::Succeeds(check)),
@@ -141,7 +141,7 @@ fn recreate_commands(
     argv.push(group.name.clone());
     argv.extend(physical.iter().map(|(device, _)| stack.node(device)));
     commands.push(CommandLine::new(argv));
-    // Stripes and mirrors need their room on each disk, and thin volumes their pool.
+    // Striped and mirrored volumes need space on each disk, and thin volumes need their pool, so order matters.
     let mut volumes = volumes.to_vec();
     volumes.sort_by_key(|(device, volume)| (Reverse(volume.stripes.max(1)), !device.is_thin_pool()));
     for (device, volume) in volumes {

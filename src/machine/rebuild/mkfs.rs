@@ -1,4 +1,4 @@
-//! The command that makes a file system like a captured one.
+//! The command that recreates a captured file system.
 //!
 //! All features are set explicitly, on or off. With the defaults of a newer rescue system, the older kernel
 //! or boot loader of the restored machine might be unable to read the file systems.
@@ -76,7 +76,7 @@ fn inode_ratio(fs: &FileSystem, old_size_bytes: u64, size_bytes: u64) -> Option<
     (ratio >= 1024 && !usual.contains(&ratio)).then_some(ratio)
 }
 
-/// `help` is what this machine's `mkfs` says about its options.
+/// `help` is the usage text of this machine's `mkfs`.
 fn xfs(fs: &FileSystem, help: &str) -> Vec<String> {
     let mut parts: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     if let Some(uuid) = &fs.uuid {
@@ -85,7 +85,7 @@ fn xfs(fs: &FileSystem, help: &str) -> Vec<String> {
     if let Some(bytes) = fs.options.get("inode_bytes") {
         parts.entry("-i").or_default().push(format!("size={bytes}"));
     }
-    // `sunit` and `swidth` in fstab need a file system that was made with stripes.
+    // `sunit` and `swidth` in fstab need a file system that was created with stripes.
     let blocks = |name| fs.options.get(name)?.parse::<u64>().ok().filter(|blocks| *blocks > 0);
     if let (Some(unit), Some(width), Some(bytes)) =
         (blocks("stripe_unit_blocks"), blocks("stripe_width_blocks"), fs.block_bytes)
@@ -130,7 +130,7 @@ fn btrfs(fs: &FileSystem, help: &str) -> Vec<String> {
 }
 
 fn vfat(fs: &FileSystem, size_bytes: u64, sector_bytes: u32) -> Vec<String> {
-    // With large sectors, the old width may leave too few clusters, and firmware tells the width by their number.
+    // With large sectors, the old FAT width may leave too few clusters; firmware infers the width from the cluster count.
     let is_wide = sector_bytes > 512 && size_bytes / u64::from(sector_bytes) >= FAT32_MIN_SECTORS;
     let bits = fs.options.get("fat_bits").filter(|_| sector_bytes == 512).cloned();
     let options = vec![

@@ -52,7 +52,7 @@ fn mount_table(storage: &StorageLayout) -> BTreeMap<&str, (&str, Option<String>)
     wanted
 }
 
-/// The bind mounts of the captured machine, of files too.
+/// The bind mounts of the captured machine, including those of single files.
 pub fn binds(storage: &StorageLayout) -> Vec<BindMount> {
     let wanted = mount_table(storage);
     let is_first = |mount: &&CapturedMount| wanted.contains_key(mount.target.as_str());
@@ -114,7 +114,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, made: &BTreeMap<&str, String>, rebui
             ];
             let action = PlanAction::new(
                 format!("mount:{target}"),
-                format!("bind {source} to {target}"),
+                format!("bind-mount {source} to {target}"),
                 RestoreStage::FileSystems,
                 commands,
             );
@@ -151,7 +151,7 @@ fn mount(
     if let Some(subvolume) = subvolume {
         argv.extend(words(&["-o", &format!("subvol={subvolume}")]));
     }
-    // Without it, the files may not fit where they did.
+    // Without the compression option, the files may no longer fit.
     let had =
         stack.storage().mounts.iter().filter(|mount| mount.target == target).flat_map(|mount| &mount.options);
     had.filter(|option| is_compression(option)).for_each(|option| argv.extend(words(&["-o", option])));

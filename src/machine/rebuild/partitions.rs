@@ -12,8 +12,8 @@ use crate::rebuild::request::{DiskMapping, RebuildPlan};
 use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
-/// Waits for the nodes of the disk `$0`. udev reads a table again once its writer has closed it, which removes them for a moment,
-/// and `udevadm settle` may return before that. So they must be there twice in a row.
+/// Waits for the partition nodes of the disk `$0`. udev rereads the table after it is written, which briefly removes the
+/// nodes, and `udevadm settle` may return before that. So the nodes must exist in two consecutive checks.
 const SETTLE: &str = script!("partitions/settle.sh");
 
 pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
@@ -72,14 +72,14 @@ fn script(
 ) -> Result<String, RebuildError> {
     let hostile = |what, name: &str| Err(RebuildError::InvalidName { what, name: name.to_owned() });
     if !matches!(table.label.as_str(), "gpt" | "dos") {
-        let what = format!("a partition table of the type {}", table.label);
+        let what = format!("a partition table of type {}", table.label);
         return Err(RebuildError::Unsupported { device: device.name.clone(), what });
     }
     let sector = u64::from(mapped.sector_bytes.max(512));
     let mut text = format!("label: {}\n", table.label);
     if let Some(uuid) = &table.uuid {
         if !is_word(uuid) {
-            return hostile("identifier of a partition table", uuid);
+            return hostile("partition table identifier", uuid);
         }
         text.push_str(&format!("label-id: {uuid}\n"));
     }
@@ -100,7 +100,7 @@ fn script(
         let Some(place) = stack.extents.get(child.key.as_str()) else { continue };
         let words = [Some(&part.partition_type), part.uuid.as_ref()];
         if let Some(word) = words.into_iter().flatten().find(|word| !is_word(word)) {
-            return hostile("partition's type or UUID", word);
+            return hostile("partition type or UUID", word);
         }
         // sfdisk takes the partition number from the end of any name. Writing to a string cannot fail.
         let _ = write!(
@@ -118,14 +118,14 @@ fn script(
             // Older captures left non-ASCII characters escaped.
             let name = unescape(name);
             if name.contains(char::is_control) {
-                return hostile("partition's name", &name);
+                return hostile("partition name", &name);
             }
             let name = name.replace('\\', "\\x5c").replace('"', "\\x22");
             text.push_str(&format!(", name=\"{name}\""));
         }
         if !part.attributes.is_empty() {
             if let Some(attribute) = part.attributes.iter().find(|attribute| !is_word(attribute)) {
-                return hostile("partition's attribute", attribute);
+                return hostile("partition attribute", attribute);
             }
             text.push_str(&format!(", attrs=\"{}\"", part.attributes.join(" ")));
         }

@@ -32,7 +32,7 @@ pub struct RebuildOptions {
     /// True if the hardware matches the captured machine's, so the captured initial RAM disk will work.
     pub is_same_hardware: bool,
     pub identity: IdentityChanges,
-    /// Maps this machine's MAC addresses to captured interface names. `cards` chooses for the others.
+    /// Maps this machine's MAC addresses to captured interface names. The others are matched automatically.
     pub interfaces: Vec<InterfaceMapping>,
     pub protected: Vec<DiskIdentity>,
     pub machine: TargetMachine,
@@ -84,19 +84,19 @@ pub struct RebuildPlan {
     pub warnings: Vec<String>,
     /// Ids of the actions that mount file systems: restoring files needs all of them.
     pub mounts: Vec<String>,
-    /// The mount points of those, as the rebuilt machine has them.
+    /// The corresponding mount points, as paths on the rebuilt machine.
     pub mount_points: Vec<String>,
     /// Ids of the actions that give the new root /dev, /proc and the like: its own programs need all of them.
     pub binds: Vec<String>,
     pub hardware: HardwareComparison,
-    /// The partitions and volumes that are made, and that no file is restored to.
+    /// The partitions and volumes that are created, but receive no restored files.
     pub unmounted: Vec<UnmountedDevice>,
 }
 
 /// A device that the machine had not mounted, such as a guest's volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnmountedDevice {
-    /// The paths that it had; the kernel's comes first.
+    /// The device's paths on the captured machine, kernel name first.
     pub names: Vec<String>,
     /// Its node during the rebuild.
     pub node: String,

@@ -1,7 +1,7 @@
-//! Decides what becomes smaller where the new disks have less room.
+//! Decides which devices shrink when the new disks are smaller.
 //!
 //! Each file system gives up the same share of its free space, so none ends up full while another is empty. In a volume group, the
-//! unallocated space goes first. Swap and /boot shrink last. What was not mounted never shrinks: nobody knows how full it is.
+//! unallocated space goes first. Swap and /boot shrink last. Unmounted devices never shrink, because their usage is unknown.
 
 use crate::model::storage::content::{DeviceContent, PhysicalVolume, VolumeGroup};
 use crate::model::storage::{DeviceKind, StorageDevice};
@@ -11,12 +11,12 @@ use crate::rebuild::stack::DeviceStack;
 
 /// Allowance for file system overhead, in addition to a tenth of the used space.
 const OVERHEAD_BYTES: u64 = 64 << 20;
-/// mkfs.xfs refuses less, and btrfs needs nearly as much for itself.
+/// The minimum size that mkfs.xfs accepts; btrfs needs nearly as much for its own metadata.
 const FILE_SYSTEM_MIN_BYTES: u64 = 304 << 20;
 /// A malicious document may contain cycles; no real stack is that deep.
 const DEPTH_MAX: usize = 8;
 
-/// How far things may shrink.
+/// Limits on how far devices may shrink.
 #[derive(Clone, Copy)]
 struct ShrinkLimits<'a> {
     stack: &'a DeviceStack<'a>,
@@ -64,7 +64,7 @@ pub(super) fn distribute_shrinkage(
     Ok(slack.into_iter().map(share).collect())
 }
 
-/// The new size of the volume `device`, once the physical volumes of its group have theirs.
+/// The new size of the volume `device`, given the new sizes of its group's physical volumes.
 pub(super) fn volume_size(
     stack: &DeviceStack<'_>,
     device: &StorageDevice,
@@ -82,7 +82,7 @@ pub(super) fn volume_size(
         - own.iter().zip(cuts).find(|(one, _)| one.key == device.key).map_or(0, |(_, cut)| cut))
 }
 
-/// What `group` gains on the new disks at least, in whole extents; negative if it loses.
+/// The minimum space that `group` gains on the new disks, rounded to whole extents; negative if it shrinks.
 pub(super) fn gain_bytes(stack: &DeviceStack<'_>, group: &VolumeGroup) -> i128 {
     let extent = i128::from(group.extent_bytes.max(1));
     let physical = group.devices.iter().filter_map(|key| stack.storage().device(key));
@@ -101,7 +101,7 @@ fn resizable<'a>(stack: &DeviceStack<'a>, group: &VolumeGroup) -> Vec<&'a Storag
 }
 
 impl ShrinkLimits<'_> {
-    /// The bytes that `device` can do without.
+    /// The number of bytes by which `device` can shrink.
     fn slack(self, device: &StorageDevice) -> u64 {
         if self.stack.options.resize != ResizePolicy::Fit || self.depth > DEPTH_MAX {
             return 0;
@@ -147,7 +147,7 @@ impl ShrinkLimits<'_> {
         let mut groups = self.stack.storage().volume_groups.iter();
         let Some(group) = groups.find(|group| Some(&group.name) == physical.group.as_ref()) else { return 0 };
         let extent = group.extent_bytes.max(1);
-        // Stripes and mirrors need their room on each disk.
+        // Striped and mirrored volumes need space on each disk.
         if self.stack.volumes(&group.name).iter().any(|(_, volume)| volume.stripes > 1) {
             return physical.free_bytes.saturating_sub(extent);
         }

@@ -35,7 +35,7 @@ pub(super) struct DeviceStack<'a> {
     pub extents: BTreeMap<&'a str, PartitionExtent>,
     /// Keys of the devices that are rebuilt.
     rebuilt: BTreeSet<&'a str>,
-    /// The devices that have survived, by key, each with a disk of this machine that has it.
+    /// The surviving devices, by key, each with the disk of this machine that contains it.
     pub survivors: BTreeMap<&'a str, &'a str>,
     /// The new size of each rebuilt device, in bytes.
     pub sizes: BTreeMap<&'a str, u64>,
@@ -102,7 +102,7 @@ impl<'a> DeviceStack<'a> {
         self.devices().filter_map(own).collect()
     }
 
-    /// True if the machine will run on other hardware than that which rebuilds it.
+    /// True if all targets are images, so the machine will run on different hardware than the rebuild does.
     pub(crate) fn targets_only_images(&self) -> bool {
         self.mapping.values().all(|mapped| matches!(mapped.to.place, DiskLocation::Image { .. }))
     }
@@ -274,7 +274,7 @@ impl<'a> DeviceStack<'a> {
         suffixes.any(|suffix| suffix.starts_with(['-', '_']))
     }
 
-    /// Fails if a device needed for booting is left out. Warns about other omitted devices.
+    /// Fails if a device needed for booting is omitted. Warns about other omitted devices.
     fn check_left_out(&self, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
         if !self.storage().devices.iter().any(|device| self.holds_root(&device.key)) {
             let report = self.state.collectors.iter().find(|report| report.name == "storage");
@@ -301,8 +301,8 @@ impl<'a> DeviceStack<'a> {
                 continue;
             }
             warnings.push(format!(
-                "{target} was on the disk {disk}, which nothing replaces: its line in fstab is commented out, and any files \
-                 of it are restored into the file system above"
+                "{target} was on the disk {disk}, which has no replacement: its line in fstab is commented out, and its files \
+                 are restored to the parent file system"
             ));
         }
         Ok(())

@@ -1,6 +1,6 @@
-//! Finds the devices of a lost machine that are still there.
+//! Finds the devices of a lost machine that are still present.
 //!
-//! A device is known by the UUID of what it holds, not by its disk's serial number: a cloud volume may get a new serial
+//! A device is identified by the UUID of its content, not by its disk's serial number: a cloud volume may get a new serial
 //! number, and a wiped disk keeps its old one.
 
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ impl DeviceSignature {
     }
 }
 
-/// Whether an array of `all` members runs with `some` of them.
+/// Whether an array can run with only `some` of its `all` members.
 pub(super) fn can_run(raid: &Raid, some: usize, all: usize) -> bool {
     let spare = match raid.level.as_str() {
         "raid1" => all,
@@ -35,8 +35,8 @@ pub(super) fn can_run(raid: &Raid, some: usize, all: usize) -> bool {
     some > 0 && all - some <= spare
 }
 
-/// The keys of the devices that can be used as they are, each with a disk here that has it. Nothing survives on an old disk
-/// that `is_replaced`.
+/// The keys of the devices that can be reused unchanged, each with the local disk that contains it. Devices on an old
+/// disk that `is_replaced` never count as survivors.
 pub fn find<'a>(
     storage: &'a StorageLayout,
     here: &'a [DeviceSignature],

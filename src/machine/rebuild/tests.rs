@@ -107,7 +107,7 @@ fn a_smaller_disk_is_refused_with_the_bytes_it_lacks_unless_things_may_shrink_an
     let (_, start, size) = places(&fed(&rebuild.actions, "partition:disk0"))[2];
     assert!((start + size) * 512 <= 6000 * (1 << 20) - 33 * 512);
     let message = refused(&small(), &[to_device(SDA, "disk0", "NEW", 3600)], &with(ResizePolicy::Fit));
-    assert!(message.contains("even with its file systems made smaller"), "{message}");
+    assert!(message.contains("even after shrinking its file systems"), "{message}");
 }
 
 #[test]
@@ -211,13 +211,13 @@ fn a_disk_that_is_needed_must_be_replaced_and_another_may_be_left_out() {
     let srv = machine.part(&data, 1, 1, 900, fs("zfs", "3", 1));
     machine.fstab("UUID=3", "/srv", &srv);
     let message = refused(&machine, &[to_image(SDB, "disk0", 2000)], &RebuildOptions::default());
-    assert!(message.starts_with("/ was on the disk /dev/sda, which no entry"), "{message}");
+    assert!(message.starts_with("/ was on the disk /dev/sda, which has no replacement; add"), "{message}");
     let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &RebuildOptions::default());
     assert!(ids(&rebuild.actions).contains(&"fstab:left-out"));
     assert!(rebuild.warnings.iter().any(|warning| warning.starts_with("/srv was on the disk")));
     let both = [to_image(SDA, "disk0", 20_000), to_image(SDB, "disk1", 2000)];
     let message = refused(&machine, &both, &RebuildOptions::default());
-    assert!(message.starts_with("/srv held a file system of the type zfs"), "{message}");
+    assert!(message.starts_with("/srv contained a file system of type zfs"), "{message}");
 }
 
 #[test]

@@ -54,7 +54,7 @@ pub(super) fn plan(
     let device = text(&snapshot.snapshot_path)?;
     let place = mount_point.join(device.trim_start_matches("/dev/").replace('/', "-"));
     let point = text(&place)?;
-    // A snapshot of a mounted file system looks crashed. It is writable, so its journal can be replayed.
+    // A snapshot of a mounted file system looks as if it had crashed. It is writable, so its journal can be replayed.
     let options = match mount.kind.as_str() {
         "xfs" => "ro,nouuid",
         // `mount.root` is relative to the top level, which may not be the default subvolume.
@@ -83,8 +83,8 @@ pub(super) fn plan(
     })
 }
 
-/// The snapshot of the volume `device` as a device of its own, by one command to create it and one to remove
-/// it.
+/// Plans a snapshot of the volume `device` as a separate block device, with one command to create it and one to
+/// remove it.
 fn plan_device(
     device: &Path,
     name: &str,

@@ -78,7 +78,7 @@ impl RemovalCommand {
     }
 }
 
-/// A snapshot that cannot be made or removed.
+/// A snapshot that cannot be created or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum VolumeError {
     /// A source is not on a file system that this method supports.
@@ -94,8 +94,8 @@ pub enum VolumeError {
     Local { what: String, source: SysError },
     /// The record of a killed run is damaged.
     #[error(
-        "{path:?} lists the snapshots that a killed run left, and cannot be read: remove those snapshots \
-         by hand, then delete this file"
+        "cannot read {path:?}, which lists the snapshots left by a killed run: remove those snapshots \
+         manually, then delete this file"
     )]
     Record { path: PathBuf, source: io::Error },
 }
@@ -148,7 +148,7 @@ pub fn plan(
             }
             SnapshotMethod::Commands { of, create, path, remove } => {
                 if !source.starts_with(of) {
-                    let why = format!("it is not below {}, which `of` names", of.display());
+                    let why = format!("it is not below {}, the directory set in `of`", of.display());
                     return Err(VolumeError::Unsupported { path: source.clone(), why });
                 }
                 let shell = |script: &String| vec!["sh".into(), "-c".into(), script.clone()];
@@ -268,13 +268,13 @@ pub fn clean(record: &Path, runner: &dyn VolumeToolRunner) -> Result<usize, Volu
     let text = match read_bounded(record, RECORD_MAX_BYTES) {
         Ok(text) => text,
         Err(error) if error.is_not_found() => return Ok(0),
-        Err(source) => return Err(local_error("the record of snapshots cannot be read", source)),
+        Err(source) => return Err(local_error("cannot read the snapshot cleanup record", source)),
     };
     let old: RemovalRecord = serde_json::from_slice(&text)
         .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
     let count = remove_all(&old.removals, runner)?;
     remove_if_present(record)
-        .map_err(|source| local_error("the record of snapshots cannot be removed", source))?;
+        .map_err(|source| local_error("cannot remove the snapshot cleanup record", source))?;
     Ok(count)
 }
 
@@ -291,10 +291,10 @@ pub fn make<'r>(
         .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
     if let Some(dir) = record.parent() {
         create_private_dir(dir)
-            .map_err(|source| local_error("the state directory cannot be made", source))?;
+            .map_err(|source| local_error("cannot create the state directory", source))?;
     }
     atomic_write(record, &text)
-        .map_err(|source| local_error("the record of snapshots cannot be written", source))?;
+        .map_err(|source| local_error("cannot write the snapshot cleanup record", source))?;
     let redirects = planned.iter().map(|one| (one.origin.clone(), one.snapshot_path.clone())).collect();
     let made = VolumeSnapshots {
         redirects,
@@ -315,7 +315,7 @@ impl VolumeSnapshots<'_> {
         self.is_removed = true;
         remove_all(&self.removals, self.runner)?;
         remove_if_present(&self.record)
-            .map_err(|source| local_error("the record of snapshots cannot be removed", source))
+            .map_err(|source| local_error("cannot remove the snapshot cleanup record", source))
     }
 }
 

@@ -64,7 +64,7 @@ impl HealthReport {
                 ("mass-change", "", format!("mass-change of {name}: contents were destroyed"))
             }
             ProblemKind::DiskFailing => ("check", "/disk", format!("the disk of {name} may be failing")),
-            ProblemKind::DiskDue => ("check", "/turn", format!("a disk of {name} is due")),
+            ProblemKind::DiskDue => ("check", "/turn", format!("a disk of {name} needs to be connected")),
             ProblemKind::KitOutdated => ("kit", "", problem.text.clone()),
             ProblemKind::LogArchive => ("wal", "/past", format!("the WAL of {name} needs attention")),
             _ => return None,
@@ -84,7 +84,7 @@ impl HealthReport {
             job: job.map(|job| job.job.clone()),
             text: loss.iter().fold(problem.message(), |text, loss| {
                 format!(
-                    "{text}\nTo get the files back: lifeboat restore {} --target DIR",
+                    "{text}\nTo restore the files: lifeboat restore {} --target DIR",
                     loss.sound.id.short()
                 )
             }),
@@ -149,10 +149,10 @@ impl HealthReport {
         };
         let title = match self.resting.iter().find(|one| is_match(&one.host, &one.job)) {
             _ if alarm.kind != "backup" => alarm.title.clone(),
-            Some(resting) => format!("{host}: backup of {name} is no longer watched ({})", resting.rest),
+            Some(resting) => format!("{host}: backup of {name} is no longer monitored ({})", resting.rest),
             None if self.jobs.iter().any(succeeded) => format!("{host}: backup of {name} succeeded"),
             None if alarm.job.is_none() && self.jobs.iter().any(|job| job.host == *host) => {
-                format!("{host}: it has reported to the repository")
+                format!("{host}: the host has reported to the repository")
             }
             None => format!("{host}: backup of {name} is no longer expected"),
         };

@@ -25,9 +25,9 @@ const STORED_PERCENT: (u64, u64) = (70, 95);
 /// People encrypt a few files themselves. An alarm needs this many in one backup, or twice as many across recent
 /// backups.
 const ENCRYPTED_MIN: u64 = 10;
-/// From this many deleted files on, a quarter of an area is enough for an alarm, instead of half.
+/// With at least this many deleted files, a quarter of an area is enough for an alarm, instead of half.
 const DELETED_MANY: u64 = 200;
-/// From this size on, a few files matter too.
+/// At or above this total size, even a few files can raise an alarm.
 const LARGE_BYTES: u64 = 1 << 20;
 
 /// The change metrics of a backup, for monitoring. `before` has the job's earlier backups.
@@ -102,13 +102,13 @@ fn describe_encrypted(area: &AreaChanges, earlier: u64) -> Option<String> {
     let is_much = files >= 3 && files * 5 >= area.before.files
         || files >= 2 && bytes >= LARGE_BYTES.max(area.before.bytes / 4);
     (files >= ENCRYPTED_MIN || files > 0 && files + earlier >= 2 * ENCRYPTED_MIN || is_much)
-        .then(|| format!("{} files were replaced by noise, as if encrypted", format::count(files + earlier)))
+        .then(|| format!("{} files were replaced by random-looking data, as if encrypted", format::count(files + earlier)))
 }
 
 fn describe_symlinked(area: &AreaChanges) -> Option<String> {
     (area.is_link && area.deleted.files * 2 > area.before.files).then(|| {
         let (path, files) = (show_path(&area.path), format::counted(area.deleted.files, "file", "files"));
-        format!("{path}, which had {files}, is a link now; add its destination to `sources`, or it is not backed up")
+        format!("{path}, which had {files}, is now a symlink; add its target to `sources`, or it is not backed up")
     })
 }
 
@@ -152,7 +152,7 @@ fn detect_opaque_loss(
     let is_high_entropy = usual <= STORED_PERCENT.0 && now.stored_percent? >= STORED_PERCENT.1;
     (is_high_entropy && bytes >= LARGE_BYTES.max(counts.total_bytes / 4)).then(|| {
         let text = format!(
-            "{} were replaced by contents that do not compress, as if encrypted",
+            "{} were replaced by incompressible data, as if encrypted",
             format::size(bytes)
         );
         (Suspicion::Incompressible, text)

@@ -26,7 +26,7 @@ pub fn digest(health: &HealthReport, open: &[OutboxEntry]) -> NotifyEvent {
     }
     for entry in open {
         let by = entry.acknowledged.first().map(|ack| format!("Acknowledged by {}", ack.by));
-        let state = by.or_else(|| entry.is_flapping().then(|| "Coming and going".to_owned()));
+        let state = by.or_else(|| entry.is_flapping().then(|| "Flapping".to_owned()));
         parts.extend(state.map(|state| format!("{state}: {}", entry.event.title)));
     }
     let healthy: Vec<_> = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_stale).collect();
@@ -36,7 +36,7 @@ pub fn digest(health: &HealthReport, open: &[OutboxEntry]) -> NotifyEvent {
     {
         let count = format::counted(healthy.len() as u64, "host has", "hosts have");
         let age = ago(time, health.time);
-        parts.push(format!("{count} no problem. The oldest backup there, of {}, is {age} old.", job.title()));
+        parts.push(format!("{count} no problems. Their oldest backup, of {}, is {age} old.", job.title()));
     }
     let paused = health.resting.iter().filter(|one| one.rest.state == MuteKind::Paused).take(LISTED_MAX);
     parts.extend(paused.map(|one| format!("{}: {}", title(&one.host, &one.job), one.rest)));

@@ -59,7 +59,7 @@ impl Exposure {
             DeleteProtection::Unknown => format!("{yet} delete them unless the bucket's policy forbids it"),
             DeleteProtection::Overwrites => format!("{yet} destroy them by overwriting"),
             DeleteProtection::Bypassed => {
-                format!("{yet} delete them, because the locks do not hold against this access key")
+                format!("{yet} delete them, because this access key can bypass the locks")
             }
             DeleteProtection::Versions => {
                 format!("{nor} destroy them: the bucket keeps versions for `lifeboat recover`")
@@ -80,19 +80,19 @@ impl Exposure {
             ),
         ) {
             _ if guard == DeleteProtection::Overwrites => {
-                "; switch on the bucket's versioning: lifeboat man stores"
+                "; enable versioning on the bucket: lifeboat man stores"
             }
             _ if guard == DeleteProtection::Bypassed => {
-                "; compliance mode, or a key with fewer rights, prevents that: lifeboat man stores"
+                "; compliance mode, or a key with fewer permissions, prevents that: lifeboat man stores"
             }
             (true, true) => "",
             (true, false) => "; a store that refuses deletes prevents that: lifeboat man fleet",
-            (false, true) => "; a writer's key prevents the reading: lifeboat man fleet",
+            (false, true) => "; a writer's key prevents reading: lifeboat man fleet",
             (false, false) => {
                 "; a writer's key and a store that refuses deletes prevent that: lifeboat man fleet"
             }
         };
-        let text = format!("A thief of this machine {reads}{deletes}{remedy}");
+        let text = format!("An attacker on this machine {reads}{deletes}{remedy}");
         Self { repository: repository.to_owned(), role, guard, text }
     }
 

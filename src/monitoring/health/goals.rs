@@ -276,7 +276,7 @@ pub(crate) fn repository_goals(
     };
     let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
         let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;
-        let text = format!("{complete} of {stores} stores have everything; the objective is {limit}");
+        let text = format!("{complete} of {stores} stores are complete; the objective is {limit}");
         let mut goal = state_goal("replica", complete < limit, text, "replica sync");
         if stores < limit {
             goal.command = "lifeboat man replicas".into();
@@ -289,12 +289,12 @@ pub(crate) fn repository_goals(
         let text = match left {
             Some(left) => {
                 format!(
-                    "the first lock ends in {}; the limit is {}",
+                    "the first lock expires in {}; the limit is {}",
                     format_span(left.max(0)),
                     format_span(limit)
                 )
             }
-            None => "it is not known when the first lock ends".to_owned(),
+            None => "the earliest lock expiry is unknown".to_owned(),
         };
         // Locks may have been renewed since the last audit.
         let is_fresh =
@@ -302,5 +302,5 @@ pub(crate) fn repository_goals(
         let command = if is_fresh { "lock extend" } else { "lock audit" };
         state_goal("lock-audit", left.is_none_or(|left| left < limit), text, command)
     });
-    [checked.goal("check", now), read.goal("reading of all packs", now), replicas, locks]
+    [checked.goal("check", now), read.goal("read of all packs", now), replicas, locks]
 }

@@ -32,7 +32,7 @@ const SELF_POLICY_NAME: &str = "its host";
 pub struct FleetPolicy {
     pub name: String,
     pub repository: String,
-    /// Empty for all, like `jobs`.
+    /// Empty matches all hosts; the same applies to `jobs`.
     pub hosts: Vec<String>,
     pub jobs: Vec<String>,
     pub has_retention: bool,
@@ -91,12 +91,12 @@ impl fmt::Display for JobMute {
 /// One job of one host.
 #[derive(Clone, Debug)]
 pub struct ExpectedJob {
-    /// With the machine in brackets, if several share the name.
+    /// The host name, with the machine in brackets if several machines share the name.
     pub host: String,
     /// `NO_JOB` if the host has none.
     pub job: String,
     pub mute: Option<JobMute>,
-    /// Only those of a job: `rpo`, `rto` and `drill_every`.
+    /// Only the per-job objectives: `rpo`, `rto` and `drill_every`.
     pub objectives: Objectives,
     /// Whose retention policy covers it.
     pub retention: Option<String>,
@@ -218,7 +218,7 @@ pub fn host_name(title: &str) -> &str {
     title.split_once('[').map_or(title, |(host, _)| host)
 }
 
-/// Whether a job without a snapshot is expected to have one. One that is only run by hand, and never was, is not.
+/// Whether a job without a snapshot is expected to have one. A manual job that has never run is not.
 fn is_expected(job_report: &JobReport, has_limit: bool) -> bool {
     let is_meant = job_report.rpo_seconds.is_some()
         || job_report.scheduled_seconds.is_some()

@@ -32,8 +32,8 @@ kinds! {
     LogArchive "wal" "The WAL of a database is behind, or has a gap",
     CheckOverdue "check-overdue" "A check is overdue",
     CheckFailed "check-failed" "The last check has failed, or has found damage",
-    DiskFailing "disk-failing" "Objects have needed mending, so their disk may be failing",
-    DiskDue "disk-due" "One of the disks that take turns has to be connected",
+    DiskFailing "disk-failing" "Objects have needed repair, so their disk may be failing",
+    DiskDue "disk-due" "One of the rotating disks needs to be connected",
     PruneFailed "prune-failed" "The last prune has failed",
     DrillOverdue "drill-overdue" "A drill is overdue",
     DrillFailed "drill-failed" "The last drill has failed",
@@ -41,7 +41,7 @@ kinds! {
     Replicas "replicas" "Replicas are down, behind or too few",
     Locks "locks" "Objects are not locked for long enough",
     TaskOverdue "task-overdue" "An expected task is overdue",
-    ViewStale "view-stale" "The view of the other hosts is out of date",
+    ViewStale "view-stale" "The status of the other hosts is out of date",
     ScheduleInactive "schedule-inactive" "An installed task will not start",
     ScheduleOutdated "schedule-outdated" "Tasks are not installed as configured",
     NotificationsFail "notifications" "Messages cannot be delivered",
@@ -84,19 +84,19 @@ impl ProblemKind {
         match self {
             ProblemKind::BackupOverdue | ProblemKind::BackupFailed => "a backup succeeds",
             ProblemKind::MassChange => "somebody acknowledges it",
-            ProblemKind::LogArchive => "the WAL is whole and up to date",
+            ProblemKind::LogArchive => "the WAL is complete and up to date",
             ProblemKind::CheckOverdue | ProblemKind::CheckFailed => "a check passes",
             ProblemKind::DiskFailing => "the objects are repaired, and somebody acknowledges it",
             ProblemKind::DrillOverdue | ProblemKind::DrillFailed | ProblemKind::RecoverySlow => {
                 "a drill passes in time"
             }
-            ProblemKind::DiskDue => "that is done, or `lifeboat disk remove` gives the disk up",
-            ProblemKind::Replicas => "the replicas have everything",
+            ProblemKind::DiskDue => "that is done, or `lifeboat disk remove` removes the disk",
+            ProblemKind::Replicas => "the replicas are complete",
             ProblemKind::Locks => "the locks are renewed",
-            ProblemKind::ViewStale => "the repository answers",
+            ProblemKind::ViewStale => "the repository responds",
             ProblemKind::ScheduleInactive | ProblemKind::ScheduleOutdated => "the schedule is installed",
             ProblemKind::NotificationsFail => "messages are delivered",
-            ProblemKind::KitOutdated => "a new kit is made",
+            ProblemKind::KitOutdated => "a new kit is created",
             ProblemKind::PruneFailed
             | ProblemKind::TaskOverdue
             | ProblemKind::RunUnfinished

@@ -13,7 +13,7 @@
 //! - `change`: detects mass changes; `uptime`: boots and resumes; `reported`: failures that runs reported
 //! - `alarms`: each problem's events for the channels; `acknowledged`: the problems that a person has acknowledged
 //!
-//! Left out: reading the configuration and querying the repository (`oversight::health`).
+//! Left out: reading the configuration and querying the repository (`operations::status::health`).
 
 pub mod acknowledged;
 mod alarms;

@@ -10,26 +10,26 @@ keys! {
     /// `[objectives]`, or the objectives of a job.
     #[derive(PartialEq, Eq, Serialize)]
     pub struct Objectives {
-        /// How old the newest backup may get (recovery point objective), such as "26h" for a nightly one.
+        /// Maximum age of the newest backup (recovery point objective), such as "26h" for nightly backups.
         rpo: Option<Duration> => #[serde(serialize_with = "seconds", rename(serialize = "rpo_seconds"))],
-        /// How long a recovery may take (recovery time objective); drills are measured by it.
+        /// Maximum duration of a recovery (recovery time objective); drills are measured against it.
         rto: Option<Duration> => #[serde(serialize_with = "seconds", rename(serialize = "rto_seconds"))],
-        /// How much time may lie between two successful drills.
+        /// Maximum time between two successful drills.
         drill_every: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "drill_every_seconds"))],
-        /// How much time may lie between two checks of the repository.
+        /// Maximum time between two checks of the repository.
         check_every: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "check_every_seconds"))],
-        /// The time within which checks read every pack: with --read-data, or with all parts of
+        /// The time within which checks must read every pack: with --read-data, or with all parts of
         /// --read-data-subset n/m.
         verified_within: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "verified_within_seconds"))],
-        /// How many stores must have everything.
+        /// Minimum number of stores with a complete copy of the repository.
         replicas: Option<u64> = ValueKind::Integer(1, 100),
-        /// How long a finished segment of a database's log may wait to be archived (default: "15m").
+        /// How long a finished WAL segment may wait to be archived (default: "15m").
         log_lag: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "log_lag_seconds"))],
-        /// How long locked objects must stay so at least.
+        /// Minimum time remaining before any object lock expires.
         lock_cover: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "lock_cover_seconds"))],
     }

@@ -34,7 +34,7 @@ pub fn page(health: &HealthReport) -> String {
     }
     if !health.resting.is_empty() {
         let pair = |one: &MutedJob| (title(&one.host, &one.job), one.rest.to_string());
-        report.add("Not watched", SectionBody::Pairs(health.resting.iter().map(pair).collect()));
+        report.add("Not monitored", SectionBody::Pairs(health.resting.iter().map(pair).collect()));
     }
     if !health.disks.is_empty() {
         let pairs = health.disks.iter().map(|disk| {
@@ -56,7 +56,7 @@ pub fn page(health: &HealthReport) -> String {
         let drawing = SectionBody::Drawing { html: year::year(job, health.time), text: String::new() };
         report.add(format!("A year of {}", job.job), drawing);
     }
-    let mut source = format!("Made on {}. {}", health.host, data_source(health));
+    let mut source = format!("Generated on {}. {}", health.host, data_source(health));
     source.extend(health.exposures.iter().map(|exposure| format!(" {}", exposure.text)));
     report.continue_section(SectionBody::Drawing { html: figure::note(&source), text: String::new() });
     report.html()
@@ -77,11 +77,11 @@ pub fn summary(health: &HealthReport, heading: impl Fn(&str) -> String) -> Strin
 /// The sentences below the verdict.
 fn detail(health: &HealthReport, hosts: &[HostHealth<'_>]) -> String {
     let objectives = match (health.has_objectives, health.is_met) {
-        (false, _) => "[objectives] in lifeboat.toml says how old a backup may get.",
+        (false, _) => "[objectives] in lifeboat.toml sets the maximum age of a backup.",
         (true, true) => "All objectives are met.",
         (true, false) => "Objectives are missed.",
     };
-    let named = [(Tone::Bad, "At risk"), (Tone::Warn, "To be looked at")].map(|(tone, words)| {
+    let named = [(Tone::Bad, "At risk"), (Tone::Warn, "Needs attention")].map(|(tone, words)| {
         names(hosts, tone).filter(|_| hosts.len() > 1).map(|names| format!(" {words}: {names}."))
     });
     named.into_iter().flatten().fold(objectives.to_owned(), |text, more| text + &more)
@@ -112,7 +112,7 @@ fn key_metrics(health: &HealthReport, hosts: &[HostHealth<'_>]) -> String {
     let bytes = jobs.iter().filter_map(|job| job.figures.source_bytes).fold(0, u64::saturating_add);
     let first = match hosts {
         [_] => (Tone::Dim, jobs.len().to_string(), if jobs.len() == 1 { "job" } else { "jobs" }),
-        _ => (Tone::Dim, format!("{healthy} of {}", hosts.len()), "hosts are well"),
+        _ => (Tone::Dim, format!("{healthy} of {}", hosts.len()), "hosts are healthy"),
     };
     figure::numbers(&[
         first,
@@ -171,8 +171,8 @@ fn cards(health: &HealthReport, hosts: &[HostHealth<'_>]) -> Vec<StatusCard> {
         let state = match host.tone() {
             Tone::Bad => "at risk",
             Tone::Warn => "warning",
-            Tone::Dim if host.is_stale => "not known",
-            Tone::Dim => "not judged",
+            Tone::Dim if host.is_stale => "unknown",
+            Tone::Dim => "not evaluated",
             Tone::Good => "protected",
         };
         let mut gauges: Vec<Gauge> = [worst(0), worst(1)].into_iter().flatten().collect();

@@ -49,7 +49,7 @@ impl HealthReport {
                         let is_write_only =
                             |key: &Exposure| key.repository == job.repository && key.role == Role::Writer;
                         let suffix = if inputs.exposures.iter().any(is_write_only) {
-                            "  # on the maintaining machine"
+                            "  # on the maintenance host"
                         } else {
                             ""
                         };
@@ -123,7 +123,7 @@ impl HealthReport {
     }
 
     fn missed_goal_problem(&self, goal: &HealthGoal, inputs: &HealthInputs) -> HealthProblem {
-        // A backup that waits for its disk leaves no attempt that would say so.
+        // A backup that is waiting for its disk records no attempt, so add the reason here.
         let waits = |job: &JobHealth| job.goals.contains(goal) && inputs.unmounted.contains(&job.repository);
         let has_failed = goal.last_outcome.is_some_and(EventOutcome::is_bad);
         let cause = if goal.other.is_none() && !has_failed && self.jobs.iter().any(waits) {

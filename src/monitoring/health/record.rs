@@ -145,7 +145,7 @@ pub struct DailySummary {
     pub source_bytes: u64,
     #[serde(default)]
     pub stored_bytes: u64,
-    /// The highest in a single run.
+    /// The highest value in a single run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_percent: Option<u64>,
     /// Duration of the longest run. For drills, the recovery time is used.
@@ -167,7 +167,7 @@ pub struct TaskHistory {
     pub done: Option<TaskRun>,
     /// When the last run without any problem began.
     pub ok: Option<Timestamp>,
-    /// If `done` lacks a source: when the last run began that lacked none.
+    /// If `done` lacks a source: the start time of the last run that had all sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub whole_before: Option<Timestamp>,
     pub failures: u64,
@@ -189,7 +189,7 @@ impl TaskHistory {
         self.done.as_ref().map(|attempt| attempt.began)
     }
 
-    /// When the last backup began that lacked no source. A few unreadable files do not count as a lack.
+    /// The start time of the last backup that had all sources. A few unreadable files are tolerated.
     pub(crate) fn last_complete_at(&self) -> Option<Timestamp> {
         let whole = self.done.as_ref().filter(|done| !done.figures.lacks_source);
         whole.map(|done| done.began).or(self.whole_before)

@@ -85,7 +85,7 @@ pub struct JobHealth {
 }
 
 impl JobHealth {
-    /// The job's name in messages: with its host, if that is another.
+    /// The job's name in messages: prefixed with its host if the job is remote.
     pub fn title(&self) -> String {
         if self.is_remote { title(&self.host, &self.job) } else { self.job.clone() }
     }
@@ -188,7 +188,7 @@ pub struct WalHealth {
     pub until: Option<Timestamp>,
     /// The first missing segment of each gap.
     pub gaps: Vec<String>,
-    /// True if a gap lies after the newest base backup, so that recovery to the present is impossible.
+    /// True if there is a gap after the newest base backup, so that recovery to the present is impossible.
     pub is_broken: bool,
     /// What is wrong at the first such gap, as a phrase that follows "the WAL".
     pub flaw: Option<String>,
@@ -251,7 +251,7 @@ impl From<&HealthGoal> for HealthProblem {
         let (host, title) = goal.other.clone().unzip();
         let about = title.unwrap_or_else(|| goal.name.strip_suffix("/data").unwrap_or(&goal.name).to_owned());
         let excuse = if goal.is_excused {
-            "; this machine was off or asleep, and gets an hour to catch up"
+            "; this machine was off or asleep, and has an hour to catch up"
         } else {
             ""
         };

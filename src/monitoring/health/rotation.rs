@@ -130,7 +130,7 @@ pub struct RotationStatus {
     /// The repository's title.
     pub repository: String,
     pub replica: Option<String>,
-    /// True for a replica that is no mirror.
+    /// True for a replica that is not a mirror.
     pub is_required: bool,
     /// The name under which `rotation` is stored.
     pub location: String,
@@ -139,7 +139,7 @@ pub struct RotationStatus {
 }
 
 impl RotationStatus {
-    /// False for an address with one disk that stays, and for a replica whose disk has only been replaced.
+    /// False for an address with one permanent disk, and for a replica whose disk has only been replaced.
     pub fn is_rotating(&self) -> bool {
         self.rotation.in_use().count() > 1
             || self.swap_within.is_some() && !self.is_required

@@ -37,10 +37,10 @@ pub fn screen(health: &HealthReport, width: Option<usize>, style: Style) -> Stri
         (_, _, true) if health.problems.iter().any(|problem| problem.is_critical) => {
             style.red("Damage was found.")
         }
-        (true, _, true) if !health.resting.is_empty() => "No job is watched.".to_owned(),
+        (true, _, true) if !health.resting.is_empty() => "No job is monitored.".to_owned(),
         (true, _, true) => "Nothing has been backed up, and the configuration has no jobs.".to_owned(),
         (_, false, _) => {
-            "No objectives are set: [objectives] in lifeboat.toml says how old a backup may get.".into()
+            "No objectives are set: [objectives] in lifeboat.toml sets the maximum age of a backup.".into()
         }
         (_, _, true) if !health.problems.is_empty() => {
             "The objectives are met; the items above still need attention.".into()
@@ -197,7 +197,7 @@ pub fn problems(problems: &[HealthProblem], width: Option<usize>, style: Style) 
             wrap(&escape::text(&problem.text), width.unwrap_or(WIDTH_DEFAULT), problem.about.width() + 2);
         text.push_str(&format!("{about}: {wrapped_text}\n    {}\n", escape::text(&problem.command)));
         text.extend(
-            problem.ack_command().map(|command| format!("  to close it: {}\n", escape::text(&command))),
+            problem.ack_command().map(|command| format!("  to acknowledge: {}\n", escape::text(&command))),
         );
     }
     if !text.is_empty() {

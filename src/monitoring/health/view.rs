@@ -17,7 +17,7 @@ use engine::sys::file::{bounded_file_name, read_json, read_json_files, write_jso
 use serde::{Deserialize, Serialize};
 
 const FILE_MAX_BYTES: u64 = 256 << 20;
-/// Stands for the job of a host that has none: it backs up paths by hand, or has not begun.
+/// The placeholder job name for a host without jobs: it makes only manual backups, or none yet.
 pub const NO_JOB: &str = "*";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

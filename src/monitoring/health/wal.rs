@@ -82,7 +82,7 @@ impl WalStatusRecord {
         if let Some(name) = self.bases.last().and_then(|base| dropped_after(&dir, base)) {
             self.health.is_broken = true;
             self.health.flaw =
-                Some(format!("has a gap up to {name}, because more than `waiting_wal_limit` was waiting"));
+                Some(format!("has a gap up to {name}, because the unarchived WAL exceeded `waiting_wal_limit`"));
         }
         let since =
             |name: &String| dir.join(format!("archive_status/{name}.ready")).metadata().ok()?.modified().ok();
@@ -108,7 +108,7 @@ impl WalHealth {
             let text = format!("the WAL of {name} {flaw}, and nothing after that can be recovered");
             (text, if job.is_remote { remote_command(job) } else { backup_command(&job.job) })
         } else {
-            let count = format::counted(self.waiting.unwrap_or(0), "segment waits", "segments wait");
+            let count = format::counted(self.waiting.unwrap_or(0), "segment is waiting", "segments are waiting");
             let (lag, limit) = (format_span(lag as i64), format_span(limit as i64));
             let text =
                 format!("the WAL of {name} is {lag} behind ({count} to be archived); the limit is {limit}");
@@ -153,13 +153,13 @@ impl WalHealth {
             Some((from, until)) => {
                 format!("from {} to {}", format::timestamp(from), format::timestamp(until))
             }
-            None => "to no moment".to_owned(),
+            None => "to no point in time".to_owned(),
         };
         let gaps = format::counted(self.gaps.len() as u64, "gap", "gaps");
         let lag = self.lag_seconds.map(|lag| format!("; archiving is {} behind", format_span(lag as i64)));
         let asked = ago(self.asked, now);
         format!(
-            "{whose} can be recovered {window}, with {gaps}, as seen {asked} ago{}",
+            "{whose} can be recovered {window}, with {gaps}, as of {asked} ago{}",
             lag.unwrap_or_default()
         )
     }

@@ -50,13 +50,13 @@ impl StoredRepairLog {
     pub(crate) fn problem(&self) -> Option<HealthProblem> {
         let count = format::counted(self.wear.len() as u64, "object has", "objects have");
         let text =
-            format!("{} may be failing: {count} needed mending", self.disk.as_deref().unwrap_or("its disk"));
+            format!("{} may be failing: {count} needed repair", self.disk.as_deref().unwrap_or("its disk"));
         let (text, command) = match self.wear.unrepaired().count() {
             0 => {
                 (format!("{text} within {COUNTED_DAYS} days; replace the disk"), "lifeboat man parity".into())
             }
             waiting => (
-                format!("{text}; not yet seen repaired: {waiting}"),
+                format!("{text}; {waiting} not yet confirmed as repaired"),
                 format!("lifeboat repair --repo {}", shell(&self.repository)),
             ),
         };

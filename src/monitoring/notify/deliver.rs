@@ -173,7 +173,7 @@ impl Notifier<'_> {
             match delivery.claim.take() {
                 Some(claim) if is_alive(&claim, now) => return Ok(None),
                 Some(claim) => {
-                    let why = "the sending process ended before it knew the result".to_owned();
+                    let why = "the sending process exited before it recorded the result".to_owned();
                     self.apply_result(
                         delivery,
                         claim.channel,
@@ -243,7 +243,7 @@ impl Notifier<'_> {
         };
         if let Some(disabled) = self.disabled.get(name, channel, self.secrets) {
             return SendResult::Refused(format!(
-                "it is disabled because it {}; `lifeboat notify test {}` enables it again",
+                "the channel is disabled because it {}; `lifeboat notify test {}` enables it again",
                 disabled.why,
                 escape::shell(name)
             ));
@@ -268,12 +268,12 @@ impl Notifier<'_> {
     fn disable(&self, name: &str, channel: &NotifyChannel, why: &str) -> String {
         match self.disable_channel(name, channel, why) {
             Ok(()) => format!(
-                "{why}; it is disabled until its configuration changes or `lifeboat notify test {}` \
+                "{why}; the channel is disabled until its configuration changes or `lifeboat notify test {}` \
                  succeeds",
                 escape::shell(name)
             ),
             // The channel is tried again with the next message.
-            Err(error) => format!("{why}; that could not be recorded: {error}"),
+            Err(error) => format!("{why}; cannot record the channel as disabled: {error}"),
         }
     }
 
@@ -393,7 +393,7 @@ impl Notifier<'_> {
                 delivery.next = hop + 1;
             }
             SendResult::InDoubt(why) if !may_repeat => {
-                let why = format!("it may have arrived, so it is not sent again: {why}");
+                let why = format!("the message may have arrived, so it is not sent again: {why}");
                 delivery.error = Some(named(&why));
                 (at.refused, at.in_doubt) = (Some(why), true);
                 delivery.next = hop + 1;

@@ -59,7 +59,7 @@ pub struct RouteHop {
     /// Whether the message may already have been sent through this channel.
     #[serde(default)]
     pub in_doubt: bool,
-    /// The channel's addresses that have the message, if others do not.
+    /// The channel's addresses that received the message, if some did not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reached: Vec<String>,
 }
@@ -266,7 +266,7 @@ impl OutboxEntry {
         let describe = |one: &Delivery| match (one.state, one.step < own.step) {
             (DeliveryState::Failed, _) => format!("{} could not be reached.\n", one.recipient()),
             (_, true) => {
-                format!("{} did not answer within {} min.\n", one.recipient(), (own.made - one.made) / 60)
+                format!("{} did not respond within {} min.\n", one.recipient(), (own.made - one.made) / 60)
             }
             (_, false) => format!("{} is notified as well.\n", one.recipient()),
         };

@@ -14,11 +14,11 @@ pub enum NotifyError {
     #[error("cannot lock the outbox")]
     Lock(#[source] FileLockError),
     /// A file in the outbox is not a valid entry.
-    #[error("{} is not an event of the outbox: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
+    #[error("{} is not a valid outbox event: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     Damaged { path: PathBuf, why: String },
     #[error("there is no event {0} in the outbox")]
     NoEvent(String),
-    #[error("several events in the outbox begin with {0}")]
+    #[error("several event ids in the outbox begin with {0}")]
     Ambiguous(String),
     #[error("there is no contact, group or channel named {0}")]
     NoRecipient(String),

@@ -120,7 +120,7 @@ impl Notifier<'_> {
         if blake3::hash(entry.token.as_bytes()) != blake3::hash(token.as_bytes()) {
             return Ok(false);
         }
-        let by = by.unwrap_or("somebody with the message").to_owned();
+        let by = by.unwrap_or("a recipient of the message").to_owned();
         self.acknowledge(id, Acknowledgement { by, time: self.now(), via: via.to_owned(), note: None })?;
         Ok(true)
     }

@@ -19,7 +19,7 @@ use crate::notify::notifier::Notifier;
 /// 2026-01-02T00:00:00Z.
 pub const NOW: i64 = 1_767_312_000;
 
-/// A clock that stands until it is set.
+/// A clock that only moves when it is advanced.
 pub struct Stopped(Mutex<i64>);
 
 impl Stopped {
@@ -42,7 +42,7 @@ impl Clock for Stopped {
     }
 }
 
-/// Secrets that stand in the test: `env:NAME` is `secret-NAME`, and what is plain is itself.
+/// Fake secrets for tests: `env:NAME` resolves to `secret-NAME`, and a plain value to itself.
 pub struct Open;
 
 impl SecretResolver for Open {
@@ -73,12 +73,12 @@ pub fn channel(kind: ChannelKind) -> NotifyChannel {
     }
 }
 
-/// A web hook: recognises repetitions.
+/// A webhook channel, which deduplicates messages.
 pub fn hook(url: &str) -> NotifyChannel {
     channel(ChannelKind::Webhook { url: plain(url), key: None, token: None })
 }
 
-/// A chat: recognises none.
+/// A chat channel, which does not deduplicate messages.
 pub fn chat(url: &str) -> NotifyChannel {
     channel(ChannelKind::Slack { url: plain(url) })
 }

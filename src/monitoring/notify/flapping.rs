@@ -69,7 +69,7 @@ impl Notifier<'_> {
                 let text = &mut entry.event.text;
                 text.push_str(if text.is_empty() { "" } else { "\n\n" });
                 text.push_str(&format!(
-                    "This keeps coming back. Its end is reported once it has stayed away for {calm}."
+                    "This problem keeps recurring. It is reported as resolved once it has not recurred for {calm}."
                 ));
             }
             _ => {}

@@ -12,7 +12,7 @@
 //! - `flapping`: damping of problems that recur; `digest`: the daily summary
 //! - `channel`: one file for each service; `disabled`: channels whose receiver wants no more messages
 //!
-//! This module has no background thread, and leaves reading the configuration and secrets to `notifying`.
+//! This module has no background thread, and leaves reading the configuration and secrets to `operations::notify`.
 
 pub mod alarm;
 pub mod channel;

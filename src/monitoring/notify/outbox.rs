@@ -165,7 +165,7 @@ fn read(path: &Path) -> Result<OutboxEntry, NotifyError> {
     let entry: OutboxEntry = serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
     match entry.version {
         VERSION => Ok(entry),
-        other => Err(damaged(format!("it is of version {other}, which this lifeboat does not know"))),
+        other => Err(damaged(format!("it has format version {other}, which this release does not support"))),
     }
 }
 

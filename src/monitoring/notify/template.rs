@@ -25,7 +25,7 @@ pub fn validation_error(text: &str) -> Option<String> {
     let mut wrong = None;
     fill(text, &mut |name| {
         if !PLACEHOLDERS.contains(&name) && !name.starts_with("details.") {
-            wrong.get_or_insert(format!("there is no `{{{name}}}`"));
+            wrong.get_or_insert(format!("unknown placeholder `{{{name}}}`"));
         }
         String::new()
     });
@@ -114,7 +114,7 @@ fn default_content(
         let text = match action {
             AlertAction::Resolve => "This is resolved. You need not do anything.".to_owned(),
             _ if event.is_problem() => {
-                format!("The people who look after {host} have been notified. You need not do anything.")
+                format!("The people responsible for {host} have been notified. You need not do anything.")
             }
             _ => event.text.clone(),
         };
@@ -247,6 +247,6 @@ mod tests {
     #[test]
     fn names_that_do_not_exist_are_found() {
         assert_eq!(validation_error("{title} {details.x} {{no}"), None);
-        assert_eq!(validation_error("{hots}").as_deref(), Some("there is no `{hots}`"));
+        assert_eq!(validation_error("{hots}").as_deref(), Some("unknown placeholder `{hots}`"));
     }
 }

@@ -222,7 +222,7 @@ fn in_the_end_it_is_given_up_and_can_be_tried_again_by_hand() {
     }
     let failed = entry(&notifier, &raised);
     assert_eq!(states(&failed)[0].1, DeliveryState::Failed);
-    assert!(failed.deliveries[0].error.as_ref().unwrap().contains("answered 500"));
+    assert!(failed.deliveries[0].error.as_ref().unwrap().contains("returned HTTP 500"));
     receiver.reply([Reply::status(200)]);
     assert_eq!(notifier.deliver(BUDGET).unwrap().delivered, 0);
     assert_eq!(notifier.retry(&failed.event.id).unwrap(), 1);

@@ -1,7 +1,7 @@
 //! Excludes live files that a dump or another job already backs up, for `exclude_covered`.
 //!
-//! They are determined at each backup. So a project that is down or whose job has stopped working, and a server that is
-//! no longer dumped, are saved as files.
+//! The set is computed at each backup. So the files are backed up again if a project is down, its job has stopped
+//! working, or a server is no longer dumped.
 
 use std::path::{Path, PathBuf};
 
@@ -22,7 +22,7 @@ use crate::status::inventory::server;
 /// A job without a schedule is expected daily.
 const UNSCHEDULED_HOURS: u64 = 26;
 
-/// The patterns for those files among the sources of `job`, and in the folders of its `project`.
+/// Exclude patterns for the covered files among the sources of `job`, and in the folders of its `project`.
 pub(super) fn patterns(
     (name, job): NamedJob<'_>,
     project: Option<&ProjectRecord>,
@@ -37,7 +37,7 @@ pub(super) fn patterns(
     let dumped: Vec<_> = whole.filter(|one| one.required != Some(false)).filter_map(server).collect();
     let running = if dumped.is_empty() { Vec::new() } else { servers() };
     for dump in dumped.iter().filter(|dump| ServerFamily::of_engine(dump.engine).is_some()) {
-        // With several, it is not known which one is dumped.
+        // If several servers match, it is unknown which one is dumped.
         if let [one] = running.iter().filter(|one| dump.matches(one)).collect::<Vec<_>>()[..] {
             let directory = one.directory.as_deref().filter(|directory| is_inside(directory));
             patterns.extend(

@@ -50,7 +50,7 @@ fn engine(settings: &DatabaseSettings) -> Result<DatabaseEngine, Failure> {
     // The configuration was already checked; any remaining error is reported here.
     settings.engine().ok_or_else(|| {
         let (engine, name) = (&settings.engine, &settings.name);
-        Failure::usage(format!("there is no engine {engine:?} for the database {name}"))
+        Failure::usage(format!("unknown engine {engine:?} for the database {name}"))
     })
 }
 
@@ -74,7 +74,7 @@ fn spec(settings: &DatabaseSettings, engine: DatabaseEngine) -> Result<DatabaseS
         // Few images have sqlite3, and its file locks work between the host and a container.
         spec.path = found.container.host_path(&spec.path).ok_or_else(|| {
             let (path, name) = (spec.path.display(), &found.exec.name);
-            Failure::usage(format!("{path} lies in no volume or bind mount of the container {name}"))
+            Failure::usage(format!("{path} is not in any volume or bind mount of the container {name}"))
         })?;
     }
     spec.bgsave = settings.method.as_deref() == Some("bgsave");
@@ -88,7 +88,7 @@ fn server(settings: &DatabaseSettings) -> Result<ServerConnection, Failure> {
     let find = |name: &String| ContainerExec::find(name, settings.run_as.clone());
     let container = settings.container.as_ref().map(find).transpose();
     // The reason of an optional dump is shown without a hint.
-    let advice = format!("if it has another name now, change `container` of the database {}", settings.name);
+    let advice = format!("if the container was renamed, change `container` of the database {}", settings.name);
     let container =
         container.map_err(|error| Failure::new(ErrorKind::Failed, format!("{error}; {advice}")))?;
     let run_as = match settings.run_as.as_ref().filter(|_| container.is_none()) {

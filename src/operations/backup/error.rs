@@ -29,7 +29,7 @@ pub(crate) enum JobError {
     Freeze(#[from] FreezeError),
     #[error(transparent)]
     Volume(#[from] VolumeError),
-    #[error("job {name} was thawed at its deadline, before the snapshot was made")]
+    #[error("job {name} was thawed at its deadline, before the snapshot was created")]
     ThawedEarly { name: String },
 }
 
@@ -73,17 +73,17 @@ impl From<JobError> for Failure {
         match error {
             JobError::Busy { .. } => failure.naming_job(),
             JobError::ThawedEarly { .. } => failure.naming_job().hint(
-                "make `deadline` longer, or find out why the snapshot takes so long; nothing was backed up",
+                "increase `deadline`, or find out why the snapshot takes so long; nothing was backed up",
             ),
             JobError::Freeze(FreezeError::Thaw { .. }) => {
-                failure.hint("run the commands of `thaw` by hand NOW")
+                failure.hint("run the `thaw` commands manually NOW")
             }
             JobError::Hook { hook: Hook::Before, .. } | JobError::Freeze(_) => {
                 failure.hint("nothing was backed up")
             }
             JobError::Project(_) => {
-                failure.hint("`compose` needs the project's containers; `docker compose create` makes them. If the project is gone for \
-                 good, delete its job from the configuration, and run `lifeboat schedule install`")
+                failure.hint("`compose` needs the project's containers; `docker compose create` creates them. If the project was \
+                 permanently removed, delete its job from the configuration, and run `lifeboat schedule install`")
             }
             _ => failure,
         }

@@ -1,4 +1,4 @@
-//! Runs one backup job, from its lock to what follows its snapshot.
+//! Runs one backup job, from taking its lock to the post-backup steps.
 //!
 //! `supervise` takes the lock and sends the notifications. `run` orders the steps between the `hooks`: it resolves the
 //! sources with their project and dumps, takes the snapshot while the files are quiesced, and runs the post-backup

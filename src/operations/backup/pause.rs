@@ -26,7 +26,7 @@ pub(super) struct ProjectPause {
 }
 
 impl ProjectPause {
-    /// The pause that `work` asks for, if any.
+    /// The pause that `work` requires, if any.
     pub(crate) fn of(work: &BackupSpec, interrupt: &Interrupt) -> Option<Self> {
         let (spec, record) = (work.project.as_ref()?, work.project_record.as_ref()?.record.clone());
         let (project, script, interrupt) = (spec.name.clone(), spec.script.clone(), interrupt.clone());

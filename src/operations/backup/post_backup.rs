@@ -1,4 +1,4 @@
-//! What follows a snapshot: replicas catch up, locks are renewed, and the metrics and the WAL status are recorded.
+//! Post-backup steps: replicas catch up, locks are renewed, and the metrics and the WAL status are recorded.
 //!
 //! Nothing here fails the job, because the snapshot is committed.
 
@@ -23,9 +23,9 @@ pub struct JobOutcome {
     pub report: BackupReport,
     pub replicas: Option<ReplicaSetState>,
     pub metrics: RunMetrics,
-    /// Warnings that the backup itself has not given.
+    /// Warnings that the backup itself has not printed.
     pub warnings: Vec<String>,
-    /// What is not locked as it should be, by store.
+    /// The objects that could not be locked, by store.
     pub unlocked: Vec<LockFailures>,
     /// True if the disk is one of several, and is damaged or lacks the keys or the configuration.
     pub has_disk_problem: bool,
@@ -76,7 +76,7 @@ pub(super) fn finish_backup(
     JobOutcome { report, replicas, metrics, warnings, unlocked, has_disk_problem: false }
 }
 
-/// Warnings of database servers whose files were copied while they ran, and that no job dumps.
+/// Warnings about database servers whose files were copied while they ran, and that no job dumps.
 fn running_servers(work: &BackupSpec, report: &BackupReport) -> Vec<String> {
     // A snapshot of the file system is crash-consistent: a server recovers from it as from a power loss.
     if work.volumes.is_some() || dumps_in_instant(&report.attachments).is_some() {

@@ -71,7 +71,7 @@ pub(super) fn add(
     Ok(ProjectContributor { record, resolved, paused_dumps: instant, warnings, omissions: lacks, interrupt })
 }
 
-/// A message that the compose file is gone, if the job has saved one before. Some projects never have one here, as with
+/// A message that the compose file is missing, if the job has saved one before. Some projects never have one here, as with
 /// Portainer.
 fn missing_compose_file(record: &ProjectRecord, spec: &ProjectSpec) -> Option<String> {
     let record_path = &spec.compose_file_record;
@@ -86,7 +86,7 @@ fn missing_compose_file(record: &ProjectRecord, spec: &ProjectSpec) -> Option<St
         };
         return known.filter(is_named).map(|file| {
             format!(
-                "its compose file {file} is gone; `lifeboat history {file}` shows the snapshots that have it"
+                "its compose file {file} is missing; `lifeboat history {file}` shows the snapshots that have it"
             )
         });
     };
@@ -94,7 +94,7 @@ fn missing_compose_file(record: &ProjectRecord, spec: &ProjectSpec) -> Option<St
         let written = record_path.parent().map_or(Ok(()), create_private_dir);
         warnings::record(
             written.and_then(|()| atomic_write(record_path, file.as_bytes())),
-            "its loss would be only a warning",
+            "if the compose file goes missing, that will only cause a warning",
         );
     }
     None
@@ -106,7 +106,7 @@ fn data_of(project: &ComposeProject, database: &DatabaseSettings) -> Option<Path
     project.data_directory_of(container, ServerFamily::of_engine(database.engine()?)?)
 }
 
-/// Whether the project's files have all of `database`. A base backup is still needed, because the WAL is replayed onto
+/// Whether the project's files include all data of `database`. A base backup is still needed, because the WAL is replayed onto
 /// it.
 fn has_files(record: &ProjectRecord, database: &DatabaseSettings, data: Option<&PathBuf>) -> bool {
     let container = record.containers.iter().find(|one| database.container.as_ref() == Some(&one.name));

@@ -98,7 +98,7 @@ impl<'a> JobRun<'a> {
         self.context.repository(self.job.map(|(_, job)| job))
     }
 
-    /// Makes the snapshot, and does what follows it.
+    /// Creates the snapshot, and runs the post-backup steps.
     pub(crate) fn back_up(&self, show: ShowResult<'_>) -> Result<JobOutcome, Failure> {
         if let Some((name, _)) = self.job.filter(|(_, job)| job.compose.is_some())
             && resume_leftovers(&script_of(&self.context.state_dir()?, name))

@@ -39,9 +39,9 @@ pub(crate) struct ProjectSpec {
     pub name: String,
     /// The job's databases, in the project or not.
     pub databases: Vec<DatabaseSettings>,
-    /// The longest pause, if the project is paused.
+    /// The maximum pause, if the project is paused.
     pub pause: Option<Duration>,
-    /// The file that resumes it.
+    /// The script that resumes the project.
     pub script: PathBuf,
     /// Holds the path of the compose file that the job has last saved.
     pub compose_file_record: PathBuf,

@@ -89,7 +89,7 @@ fn raise_mass_change_alarm(context: &Context, activity: &Activity) {
         let notice = Activity { kind: "mass-change", outcome_text: says, severity, ..activity.clone() };
         return notify::notify(context, &notice, EventOutcome::Notice, text);
     }
-    context.output.warning(&format!("{name}: {text}; if that was meant, run `lifeboat notify ack {typed}`"));
+    context.output.warning(&format!("{name}: {text}; if that was intended, run `lifeboat notify ack {typed}`"));
     alarms::raise(context, ProblemKind::MassChange);
 }
 

@@ -50,7 +50,7 @@ pub fn selected_jobs<'a>(
         let jobs = &context.settings()?.job;
         return if jobs.is_empty() {
             Err(Failure::usage("the configuration has no jobs")
-                .hint("put a [job.NAME] into lifeboat.toml; see `lifeboat man lifeboat.toml`"))
+                .hint("add a [job.NAME] to lifeboat.toml; see `lifeboat man lifeboat.toml`"))
         } else {
             Ok(jobs.iter().map(|(name, job)| Some((name.as_str(), job))).collect())
         };
@@ -67,7 +67,7 @@ pub fn selected_jobs<'a>(
         (Some(Some((job, _))), Some(path)) => {
             let path = escape::path(path);
             Err(Failure::usage(format!(
-                "{job} is a job and {path} is a path; back them up one after the other"
+                "{job} is a job and {path} is a path; back them up separately"
             )))
         }
         (None, _) => Ok(vec![None]),
@@ -92,7 +92,7 @@ pub(crate) fn backup_spec(
         ),
         Some((_, job)) => match &job.stream {
             Some(_) if !listed.is_empty() => {
-                return Err(Failure::usage("a job that backs up a stream takes no list of files"));
+                return Err(Failure::usage("a job that backs up a stream does not accept a file list"));
             }
             Some(stream) => BackupSource::Command {
                 name: stream.name.clone(),
@@ -164,14 +164,14 @@ fn listed_paths(
         let found = found.map_err(|why| Failure::usage(format!("cannot read {name}: {why}")))?;
         // The program that writes the list may have failed, and the other sources would hide that.
         if found.is_empty() {
-            return Err(Failure::usage(format!("{name} names no path, so nothing is backed up")));
+            return Err(Failure::usage(format!("{name} contains no paths, so nothing is backed up")));
         }
         paths.extend(found);
     }
     Ok(paths)
 }
 
-/// The first of the `listed` paths that a pattern would leave out, if it were not a source.
+/// The first of the `listed` paths that a pattern would exclude, if it were not a source.
 fn first_excluded<'p>(listed: &'p [PathBuf], rules: &FilterOptions) -> Option<&'p PathBuf> {
     if listed.is_empty() || rules.exclude.len() + rules.iexclude.len() + rules.exclude_files.len() == 0 {
         return None;
@@ -198,7 +198,7 @@ fn read_list(file: &Path, context: &Context) -> io::Result<Vec<u8>> {
     if input.take(path_list::MAX_BYTES + 1).read_to_end(&mut list)? as u64 > path_list::MAX_BYTES {
         let limit = format::size(path_list::MAX_BYTES);
         return Err(io::Error::other(format!(
-            "it is longer than {limit}; name directories instead of files"
+            "it is longer than {limit}; list directories instead of files"
         )));
     }
     Ok(list)
@@ -220,7 +220,7 @@ fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<NamedJob
     let meant = closest_match(name, names.iter().copied()).map(|near| format!("did you mean {near}? "));
     let word = escape::shell(name);
     if meant.is_none() && std::fs::symlink_metadata(name).is_ok() {
-        context.output.warning(&format!("there is no job {name}, so it is taken as a path; write ./{word}"));
+        context.output.warning(&format!("there is no job {name}, so it is treated as a path; write ./{word}"));
         return Ok(None);
     }
     let (meant, names) = (meant.unwrap_or_default(), names.join(", "));
@@ -325,7 +325,7 @@ fn filter(
     })
 }
 
-/// How the system's state is captured, if that is asked for.
+/// How the system's state is captured, if requested.
 fn system(request: &BackupRequest, job: Option<&JobSettings>) -> Result<Option<CaptureOptions>, Failure> {
     let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
     let keeps_luks_headers = flag(request.with_luks_headers, job.and_then(|job| job.luks_headers));

@@ -28,7 +28,7 @@ pub(crate) fn choose_lost_host(
             return Ok(Some(named.to_owned()));
         }
         let there = if hosts.is_empty() { "none".to_owned() } else { hosts.join(", ") };
-        return Err(Failure::usage(format!("the repository has no configuration of host {named}"))
+        return Err(Failure::usage(format!("the repository has no configuration for host {named}"))
             .hint(format!("choose with --host; hosts with a configuration: {there}")));
     }
     if hosts.len() < 2 {

@@ -115,7 +115,7 @@ fn open(request: &BootstrapRequest, context: &Context) -> Result<(String, Reposi
     choice.as_of = context.global.as_of;
     choice.fingerprint = request.fingerprint.clone().or(choice.fingerprint);
     let repository = opening::open_choice(context, &choice, Role::Restorer)?;
-    repository.keyring().require_role(Role::Restorer, "bringing a machine back")?;
+    repository.keyring().require_role(Role::Restorer, "recovering a machine")?;
     Ok((choice.url, repository))
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn destination(context: &Context) -> Result<PathBuf, Failure> {
     let used = config::locate(context.global.config.as_deref(), &context.environment);
     let path = used.or_else(|| config::search_paths(&context.environment).into_iter().next());
     let path = path
-        .ok_or_else(|| Failure::usage("there is no directory for a configuration; name one with --config"))?;
+        .ok_or_else(|| Failure::usage("there is no directory for a configuration; specify a file with --config"))?;
     // Make the path absolute: a bare file name has no parent directory to create.
     Ok(absolute(path))
 }
@@ -203,7 +203,7 @@ fn write(files: &[(PathBuf, String)], force: bool) -> Result<(), Failure> {
             "{} exists and differs; nothing was written",
             escape::path(path)
         ))
-        .hint("--force replaces it; --config FILE writes to another place"));
+        .hint("--force overwrites it; --config FILE writes to another path"));
     }
     for (path, text) in files {
         path.parent().map_or(Ok(()), create_private_dir)?;

@@ -60,7 +60,7 @@ pub(crate) fn missing_secrets(settings: &Settings) -> Vec<String> {
         let what = match (purpose, source) {
             (_, SecretSource::File(path)) if path.exists() => return None,
             (SecretPurpose::Repository(name), _) => format!("opens the repository {name}"),
-            (SecretPurpose::Excludes { job }, _) => format!("says what job {job} leaves out"),
+            (SecretPurpose::Excludes { job }, _) => format!("exclude patterns of job {job}"),
             (SecretPurpose::Database { name, job }, _) => {
                 format!("password of the database {name} in job {job}")
             }

@@ -1,4 +1,4 @@
-//! `drill --boot`: picks the hosts and saved disks that can be started, and what is checked inside.
+//! `drill --boot`: picks the hosts and saved disks that can be booted, and what is checked inside.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use recovery::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
 use crate::drill::DrillRequest;
 
-/// Starts each machine and each set of disks that the jobs of `newest` have saved.
+/// Boots each machine and each set of disks that the jobs of `newest` have saved.
 pub(crate) fn run_boot_drills(
     request: &DrillRequest,
     rescue_context: &rescue::context::RescueContext<'_>,
@@ -82,7 +82,7 @@ pub(crate) fn run_boot_drills(
             (&boot_checks(request, &original, context)?, &limits),
             &place,
         ) {
-            // What is wrong with one host must not keep the others from being drilled.
+            // A problem with one host must not keep the others from being drilled.
             Err(error @ (DrillError::NoSpace { .. } | DrillError::Rescue(RescueError::Infeasible(_))))
                 if !is_alone =>
             {
@@ -98,7 +98,7 @@ pub(crate) fn run_boot_drills(
     let skipped = escape::text(&skipped.join(", ")).into_owned();
     if recoveries.is_empty() {
         return Err(Failure::usage(format!("there is nothing to boot in {skipped}"))
-            .hint("that takes a backup of / with --system, or of a disk; see `lifeboat man rebuild`"));
+            .hint("--boot requires a backup of / with --system, or of a disk; see `lifeboat man rebuild`"));
     } else if !skipped.is_empty() {
         context.output.warning(&format!("not drilled, because there is nothing to boot in them: {skipped}"));
         recoveries[0].skip(skipped, "there is nothing to boot");

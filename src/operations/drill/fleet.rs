@@ -31,7 +31,7 @@ impl FleetDrillJobs {
         let name = context.repository(None)?.title();
         let seen = match health::quick_view(repository, &name, list) {
             Ok(seen) => seen,
-            // A drill is most wanted when something is damaged, and reports that itself.
+            // Continue: a drill matters most when there is damage, and it reports the damage itself.
             Err(failure) if failure.kind() == ErrorKind::Damage => {
                 context
                     .output
@@ -60,7 +60,7 @@ impl FleetDrillJobs {
             .or_else(|| of_job().find(|(entry, _)| entry.host == host_name(host)))
     }
 
-    /// Whether `snapshot` is of a job that is retired or paused. Such a one is drilled only if its host is named.
+    /// Whether `snapshot` belongs to a retired or paused job. Such a job is drilled only if its host is named.
     pub(crate) fn is_inactive(&self, snapshot: &Snapshot) -> bool {
         let of_host = || self.0.iter().filter(|(entry, _)| host_name(&entry.host) == snapshot.host);
         match self.find(&host_of(snapshot), snapshot.job.as_deref()) {

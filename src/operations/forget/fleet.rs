@@ -24,7 +24,7 @@ pub(crate) struct FleetRetention {
 }
 
 impl FleetRetention {
-    /// `None` if all `groups` are this machine's, which saves a lone machine the requests.
+    /// `None` if all `groups` are this machine's, which avoids the requests on a single-host repository.
     pub(crate) fn read(
         context: &Context,
         (repository, job): (&Repository, Option<&JobSettings>),

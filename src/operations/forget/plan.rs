@@ -50,8 +50,8 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
             .hint("keep at least one snapshot, or forget snapshots by their ids"));
     }
     if request.fleet && (!typed.is_empty() || !has_fleet(context)?) {
-        return Err(Failure::usage("--fleet applies the configured policies for other hosts, and no other")
-            .hint("put one into [fleet.NAME.retention]; see `lifeboat man fleet`"));
+        return Err(Failure::usage("--fleet applies only the policies configured for other hosts")
+            .hint("set a policy in [fleet.NAME.retention]; see `lifeboat man fleet`"));
     }
     if request.names.is_empty() {
         if !request.policy.policy().is_empty() {
@@ -70,7 +70,7 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
             .collect();
         if jobs.is_empty() && !has_fleet(context)? {
             return Err(Failure::usage("there is no retention policy")
-                .hint("give a policy such as --keep-daily 7, or put one into [job.NAME.retention]"));
+                .hint("pass a policy such as --keep-daily 7, or set one in [job.NAME.retention]"));
         }
         return one_repository(jobs, context);
     }
@@ -84,7 +84,7 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
             }
             if !request.policy.policy().is_empty() {
                 return Err(Failure::usage("a policy applies to jobs, not to individual snapshots")
-                    .hint("leave out either the snapshots or the policy"));
+                    .hint("omit either the snapshots or the policy"));
             }
             if !request.host.is_empty() {
                 return Err(Failure::usage("--host applies to policies, not to named snapshots")
@@ -95,7 +95,7 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
         count if count == request.names.len() => {
             one_repository(jobs.into_iter().map(|(name, job)| (name.as_str(), job)).collect(), context)
         }
-        _ => Err(Failure::usage("name either jobs or snapshots, not both")),
+        _ => Err(Failure::usage("specify either jobs or snapshots, not both")),
     }
 }
 
@@ -113,7 +113,7 @@ fn one_repository<'a>(
         urls.insert(context.repository(Some(job))?.url);
     }
     if urls.len() > 1 {
-        return Err(Failure::usage("these jobs are kept in different repositories")
+        return Err(Failure::usage("these jobs back up to different repositories")
             .hint("run the command for each repository, with --repo NAME"));
     }
     Ok(ForgetScope::Jobs(jobs))
@@ -205,7 +205,7 @@ pub(crate) fn plan(
     let clock = clock::ahead_warning(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), Vec::new());
     let collected = Visibility::read(client, keyring)?;
-    // A protection does not expire by this machine's clock alone: a backup must be dated after its end too.
+    // A protection does not expire by this machine's clock alone: a backup must also be dated after its expiry.
     let reached = readable.iter().map(|one| one.finished).filter(|time| *time <= now).max();
     let mut protected = protected.clone();
     protected.extend(
@@ -295,7 +295,7 @@ fn check_policies(jobs: &[(&str, &JobSettings)], context: &Context) -> Result<()
     let unclear = all.find(|(.., retention)| retention.keep_within.is_some_and(|within| within.is_ambiguous));
     let Some((table, name, _)) = unclear else { return Ok(()) };
     let text =
-        format!("`keep_within` of the {table} {} is unclear, so nothing is forgotten", escape::text(name));
+        format!("`keep_within` of the {table} {} is ambiguous, so nothing is forgotten", escape::text(name));
     Err(Failure::usage(text).hint("write `min` for minutes or `mo` for months, not `m`"))
 }
 
@@ -347,7 +347,7 @@ fn plan_named(
     let (client, keyring) = (repository.client(), repository.keyring());
     let mut plans = Vec::new();
     let filter = SnapshotFilter { machine: repository.machine_id(), ..SnapshotFilter::default() };
-    // Only the whole id names a snapshot that cannot be read.
+    // An unreadable snapshot can only be selected by its full id.
     let refuse_protected = |id: SnapshotId, name: String| {
         let refusal = Failure::usage(format!("snapshot {name} is protected"))
             .hint(format!("`lifeboat protect {name} --release` removes the protection"));
@@ -360,7 +360,7 @@ fn plan_named(
             // The name may refer to an unreadable snapshot; fail rather than forget an older one by mistake.
             (Ok(ChosenSnapshot { damage: Some(damage), .. }), _) => {
                 return Err(Failure::new(damage.kind, format!("{name} is ambiguous: {}", damage.text))
-                    .hint("name the snapshot by its id"));
+                    .hint("specify the snapshot by its id"));
             }
             (Ok(chosen), _) => chosen.snapshot,
             (Err(error), Some(id)) if error.kind() == ErrorKind::Damage => {
@@ -371,7 +371,7 @@ fn plan_named(
                 continue;
             }
             (Err(error), None) if error.kind() == ErrorKind::Damage => {
-                return Err(Failure::from(error).hint("to forget an unreadable snapshot, give its whole id"));
+                return Err(Failure::from(error).hint("to forget an unreadable snapshot, specify its full id"));
             }
             (Err(error), _) => return Err(error.into()),
         };

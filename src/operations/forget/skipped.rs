@@ -82,8 +82,8 @@ pub(crate) fn report_clones(
             ..prune.clone()
         };
         let text = format!(
-            "several machines back up as {host} with the same name and id, or one was set back; the snapshots of \
-             each stay; give every clone a host name or an /etc/machine-id of its own"
+            "several machines back up as {host} with the same name and id, or one was rolled back; the snapshots of \
+             each are kept; give every clone its own host name or /etc/machine-id"
         );
         if *has_clones {
             context.output.warning(&text);

@@ -26,7 +26,7 @@ pub(crate) struct JobScope {
     pub dumps: Vec<DumpedServer>,
 }
 
-/// A server as a job names it.
+/// A database server as configured in a job.
 pub(crate) struct DumpedServer {
     pub engine: DatabaseEngine,
     pub container: Option<String>,
@@ -38,7 +38,7 @@ pub(crate) struct DumpedServer {
 }
 
 impl DumpedServer {
-    /// Whether this names the server `running`. Settings that the job omits match any value.
+    /// Whether these settings match the server `running`. Settings that the job omits match any value.
     pub(crate) fn matches(&self, running: &RunningServer) -> bool {
         let (server, family) = (&running.server, ServerFamily::of_engine(self.engine));
         let is_here =
@@ -110,7 +110,7 @@ impl JobScopes {
         self.evaluate(inventory).into_iter().filter_map(line).collect()
     }
 
-    /// A sentence for each dump whose server is gone: its socket is dead, or its container has another name now.
+    /// A message for each dump whose server is missing: its socket is dead, or its container was renamed.
     pub(crate) fn stale_dumps(&self, inventory: &Inventory) -> Vec<String> {
         let of = |data_source: &DataSource| {
             let DataSource::Server(running) = data_source else { return None };
@@ -122,7 +122,7 @@ impl JobScopes {
             let old = names.find(|name| container::find(name).is_err())?;
             let new = &running.server.container.as_ref()?.exec.name;
             Some(format!(
-                "the job {} dumps the container {old}, which is gone; change its `container` to {new:?}",
+                "the job {} dumps the container {old}, which no longer exists; change its `container` to {new:?}",
                 job.name
             ))
         };
@@ -132,7 +132,7 @@ impl JobScopes {
             let sockets = local.filter_map(|dump| dump.socket.as_ref());
             lines.extend(sockets.filter(|socket| is_dead(socket)).map(|socket| {
                 format!(
-                    "the job {0} dumps a server at {1}, where none runs; start it, or delete its [[job.{0}.database]]",
+                    "the job {0} dumps a server at {1}, where none is running; start it, or delete its [[job.{0}.database]]",
                     job.name,
                     escape::path(socket)
                 )
@@ -169,7 +169,7 @@ impl JobScopes {
             DataSource::Server(running) => self.of_server(running, inventory),
             DataSource::Project(record) => self.of_project(record, inventory),
             DataSource::Volume { path, .. } => self.of_path(path, inventory),
-            DataSource::Container(_) => BackupCoverage::Missing("a rescue does not create it again".into()),
+            DataSource::Container(_) => BackupCoverage::Missing("a rescue does not recreate it".into()),
         }
     }
 
@@ -179,7 +179,7 @@ impl JobScopes {
 
     fn of_file_system(&self, mount: &CapturedMount, inventory: &Inventory) -> BackupCoverage {
         if mount.class() == MountClass::View {
-            return BackupCoverage::Alias("the directories that it is made of".into());
+            return BackupCoverage::Alias("its underlying directories".into());
         }
         let point = Path::new(&mount.target);
         let coverage = self.of_path(point, inventory);
@@ -244,7 +244,7 @@ impl JobScopes {
         match coverages.into_iter().find(|coverage| matches!(coverage, BackupCoverage::Saved(_))) {
             Some(saved) if is_whole && !record.containers.iter().any(|one| one.is_running) => saved,
             Some(_) if is_whole => {
-                BackupCoverage::Missing("only its files are saved, while they change".into())
+                BackupCoverage::Missing("only its live files are saved, which may be inconsistent".into())
             }
             _ => BackupCoverage::Missing(String::new()),
         }
@@ -272,7 +272,7 @@ impl JobScopes {
                 BackupCoverage::Saved(name)
             }
             (Some(_), _) | (_, BackupCoverage::Saved(_)) => {
-                BackupCoverage::Missing("only its files are saved, while they change".into())
+                BackupCoverage::Missing("only its live files are saved, which may be inconsistent".into())
             }
             (None, coverage) => coverage,
         }
@@ -383,7 +383,7 @@ mod tests {
             "/x/tank: saved by job",
             "/x/tank/scratch: excluded",
             "/x/novel: NOT COVERED",
-            "/x/pool: same data as the directories that it is made of",
+            "/x/pool: same data as its underlying directories",
             "/dev/a2: excluded",
             "/dev/vg-guest: NOT COVERED",
             "volume notes: saved by job",

@@ -1,8 +1,7 @@
-//! What holds data on this machine, and whether a job saves it.
+//! The data sources on this machine, and whether a job backs them up.
 //!
-//! `list` names everything and subtracts what is known to be harmless, so that a kind of storage that we have never heard
-//! of is shown rather than passed over. `coverage` compares that list with the jobs. `setup`, backups, `status` and rescues
-//! all go through both.
+//! `list` enumerates everything and removes what is known to be harmless, so that an unknown kind of storage is reported
+//! rather than skipped. `coverage` compares that list with the jobs. `setup`, backups, `status` and rescues all use both.
 
 pub(crate) mod coverage;
 
@@ -82,7 +81,7 @@ pub(crate) fn list(interrupt: &Interrupt) -> Inventory {
             && fs::read_dir(DOCKER_CONTAINERS).is_ok_and(|mut all| all.next().is_some())
         {
             let result =
-                CheckResult::not_checked("docker does not answer; start it, and run `lifeboat setup` again");
+                CheckResult::not_checked("docker does not respond; start it, and run `lifeboat setup` again");
             // Its files may be left over from before it was removed.
             not_checked.push(CheckRecord::optional("the projects and volumes of Docker", result));
         }
@@ -94,7 +93,7 @@ fn is_owned(path: &Path) -> bool {
     path.metadata().is_ok_and(|found| std::os::unix::fs::MetadataExt::uid(&found) == process::own_ids().0)
 }
 
-/// The mounts that can be seen, without those of single files.
+/// The visible mounts, except single-file mounts.
 fn file_systems(storage: &StorageLayout) -> impl Iterator<Item = &CapturedMount> {
     let is_last = |mount: &&CapturedMount| {
         storage
@@ -137,7 +136,7 @@ fn unmounted(storage: &StorageLayout) -> impl Iterator<Item = &StorageDevice> {
         let holds = match (&device.content, &device.kind) {
             (Some(DeviceContent::Swap(_) | DeviceContent::PhysicalVolume(_)), _) => false,
             (Some(DeviceContent::Other { name, .. }), _) if name == "zfs_member" => !has_zfs,
-            // An empty table holds nothing, but the partitions of a guest's volume are not shown.
+            // An empty partition table contains no data, but the partitions of a guest's volume are not shown.
             (
                 Some(DeviceContent::PartitionTable(_)) | None,
                 DeviceKind::Disk(_) | DeviceKind::Partition(_),
@@ -212,7 +211,7 @@ impl DataSource {
         }
     }
 
-    /// A few more words on what it is.
+    /// A short description of the data source.
     pub(crate) fn detail(&self) -> String {
         match self {
             DataSource::FileSystem(mount) => mount.fs_type.clone(),
@@ -224,11 +223,11 @@ impl DataSource {
                 Vec::from_iter(parts.chain(named.map(|saved| saved.volume.name.clone()))).join(", ")
             }
             DataSource::Volume { .. } => String::new(),
-            DataSource::Container(_) => "not made by compose".into(),
+            DataSource::Container(_) => "not created by compose".into(),
         }
     }
 
-    /// The directory by which it is known.
+    /// The directory that identifies the data source.
     pub(crate) fn directory(&self) -> Option<&Path> {
         match self {
             DataSource::FileSystem(mount) => Some(Path::new(&mount.target)),

@@ -60,8 +60,8 @@ pub(crate) fn collect(
                 }
                 if accepted.is_empty() {
                     left_out.push(format!(
-                        "a key that logs in at {location}: it takes a key file without a passphrase, not an agent \
-                         or a password; name one with ?identity=FILE, and run this again"
+                        "an SSH login key for {location}: the kit requires a key file without a passphrase, not an agent \
+                         or a password; specify one with ?identity=FILE, and run this again"
                     ));
                 }
                 connection.login_keys = accepted.keys().cloned().collect();
@@ -117,7 +117,7 @@ fn reuse_keys(
     before?.ssh_keys.clone()
 }
 
-/// What is mounted at `directory`, unless it lies on the root file system.
+/// What is mounted at `directory`, unless it is on the root file system.
 fn describe_mount(directory: &Path) -> Option<String> {
     let mounts = MountTable::read().ok()?;
     let mount =
@@ -307,7 +307,7 @@ fn unseal(file: &Path, passphrase: &SecretText) -> Result<SshPrivateKeys, Failur
         IdentitySet::passphrase(passphrase.clone()).open_slot(&read_bounded(file, FILE_MAX_BYTES)?)?;
     opened.and_then(|text| serde_json::from_slice(&text).ok()).ok_or_else(|| {
         Failure::new(ErrorKind::Key, "this passphrase does not open the kit").hint(format!(
-            "if it was changed after the kit was made, run `lifeboat kit open` with the old one first; then, or to \
+            "if it was changed after the kit was created, run `lifeboat kit open` with the old one first; then, or to \
              log in with a key of your own, remove {}",
             escape::path(file)
         ))

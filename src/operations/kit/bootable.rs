@@ -1,4 +1,4 @@
-//! A bootable kit: this machine's boot image (`medium`), with the kit and an interactive guide to the rebuild.
+//! A bootable kit: this machine's boot image, with the kit and an interactive guide to the rebuild.
 //!
 //! USB drives get left in servers and drawers, so the image has no unencrypted secret. It also omits the configuration,
 //! which is in the repository.
@@ -135,7 +135,7 @@ impl KitImage {
         let path = archive.with_extension("iso");
         if path.exists() && !boot_image::is_image(&path) {
             return Err(Failure::usage(format!(
-                "{} exists, and is not the image of a kit",
+                "{} exists, and is not a kit's boot image",
                 escape::path(&path)
             ))
             .hint("move it away, or give the kit another name; nothing was changed"));
@@ -147,7 +147,7 @@ impl KitImage {
     }
 
     pub(crate) fn write(&self, kit: &KitArchive, context: &Context) -> Result<BootImageRecord, Failure> {
-        // It takes some hundred megabytes, and /tmp may be in memory.
+        // The image needs a few hundred megabytes, and /tmp may be in memory.
         let place = context
             .environment
             .path("TMPDIR")
@@ -156,7 +156,7 @@ impl KitImage {
         let (scratch, interrupt) = (ScratchDir::create(place, "medium", context)?, context.interrupt()?);
         context
             .output
-            .note(&format!("making a rescue system with the kernel {}", escape::text(&self.maker.release)));
+            .note(&format!("building a rescue system with the kernel {}", escape::text(&self.maker.release)));
         self.maker.build(&scratch.path, interrupt).map_err(failure)?;
         let made = scratch.path.join("image");
         for limit in boot_image::write_image(&scratch.path, &overlay(kit, interrupt), &made, interrupt)

@@ -51,7 +51,7 @@ impl StoreConnection {
             facts.extend(server.host_keys.iter().filter_map(|line| Some(("Host key", fingerprint(line)?))));
         }
         if !self.servers.is_empty() {
-            let own = "have a key of yours added to that account's authorized_keys";
+            let own = "have your own key added to that account's authorized_keys";
             facts.push(match self.login_keys.join(" and ") {
                 keys if keys.is_empty() => ("Login", format!("The archive has no key: {own}")),
                 keys => ("Login", format!("With {keys} from the archive; without the archive, {own}")),

@@ -79,13 +79,13 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
     let programs = programs::gather(&request.program, previous.as_ref().map(|_| path.as_path()))?;
     let typed = repository_passphrase(&mut choice)?;
     let repository = opening::open_choice(context, &choice, Role::Restorer)?;
-    repository.keyring().require_role(Role::Restorer, "making a kit")?;
+    repository.keyring().require_role(Role::Restorer, "creating a kit")?;
     ensure_same_repository(&path, previous.as_ref(), &repository.config().fingerprint().to_string())?;
     let mut left_out = Vec::new();
     let site = publish_site_files(&repository, &choice, context, &mut left_out)?;
     let key = KitKey::make(&request.key, previous.as_ref(), typed, &repository)?;
     if request.bootable && key.is_inside {
-        let failure = Failure::usage("a kit that boots cannot have its key inside")
+        let failure = Failure::usage("a bootable kit cannot contain its own key")
             .hint("use --new-passphrase or --shares");
         return Err(key.roll_back(&repository, failure));
     }
@@ -166,10 +166,10 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         Some(passphrase) => {
             if let Err(failure) = test::test_open(&path, passphrase, context) {
                 note.record_failure(context);
-                left_out.push(format!("something that this machine supplies; {}", failure.message()));
+                left_out.push(format!("something that only this machine provides; {}", failure.message()));
             }
         }
-        None => context.output.note("The renewed kit has not been tried, because that takes its passphrase."),
+        None => context.output.note("The renewed kit was not tested, because testing requires its passphrase."),
     }
     if let Some((image, kit)) = image.as_ref().zip(KitArchive::read(&path)?) {
         let image = Some(image.write(&kit, context)?);
@@ -193,8 +193,8 @@ fn archive_path(
 ) -> Result<PathBuf, Failure> {
     let path = match request.output.clone() {
         Some(path) if path.metadata().is_ok_and(|found| found.file_type().is_block_device()) => {
-            return Err(Failure::usage("a kit is written to a file")
-                .hint("copy its image to the stick afterwards; see `lifeboat man rebuild`"));
+            return Err(Failure::usage("a kit can only be written to a file")
+                .hint("copy its image to the USB drive afterwards; see `lifeboat man rebuild`"));
         }
         Some(path)
             if request.bootable && path.extension().is_some_and(|end| end == "iso" || end == "img") =>
@@ -232,7 +232,7 @@ fn ensure_same_repository(
     let dir = word(&path.with_file_name(format!("other-kit-{}", SystemClock.now().seconds)));
     let words: Vec<String> = files.iter().map(|file| word(file)).collect();
     let text =
-        format!("{} belongs to the kit of another repository, and is not replaced", escape::path(first));
+        format!("{} belongs to the kit of another repository, and will not be overwritten", escape::path(first));
     Err(Failure::usage(text).hint(format!(
         "give the new kit another name, or move the old one away: mkdir {dir} && mv {} {dir}",
         words.join(" ")
@@ -242,7 +242,7 @@ fn ensure_same_repository(
 /// Refuses to overwrite a file that is not a kit's printable page.
 fn expect_free_page(request: &KitCreateRequest, path: &Path) -> Result<(), Failure> {
     if (request.print || request.key.shares.is_some()) && path.exists() && !page::is_kit_page(path) {
-        return Err(Failure::usage(format!("{} exists, and is not the page of a kit", escape::path(path)))
+        return Err(Failure::usage(format!("{} exists, and is not a kit's printable page", escape::path(path)))
             .hint("move it away, or give the kit another name; nothing was changed"));
     }
     Ok(())
@@ -252,7 +252,7 @@ fn expect_free_page(request: &KitCreateRequest, path: &Path) -> Result<(), Failu
 fn expect_no_shares(request: &KitCreateRequest, key: &KitKey, page: &Path) -> Result<(), Failure> {
     if request.print && key.sharing.is_some() && key.shares.is_empty() && page.exists() {
         return Err(Failure::usage(format!("{} may hold the only copy of the shares", escape::path(page)))
-            .hint("print the page and delete the file, or leave out --print; the kit was not changed"));
+            .hint("print the page and delete the file, or omit --print; the kit was not changed"));
     }
     Ok(())
 }
@@ -325,7 +325,7 @@ fn credentials(
                 "the kit keeps its old access key for {location}; check it with `lifeboat kit test`"
             )),
             None => left_out.push(format!(
-                "a key for {location}: this machine has only one that expires; set AWS_ACCESS_KEY_ID and \
+                "a key for {location}: this machine has only temporary credentials; set AWS_ACCESS_KEY_ID and \
                  AWS_SECRET_ACCESS_KEY, and run this again"
             )),
         }
@@ -338,7 +338,7 @@ fn credentials(
     let Some(passphrase) = &key.passphrase else {
         if !kept.as_ref().is_some_and(|sealed| receipt(&receipts, sealed, &text).exists()) {
             left_out.push(
-                "the current S3 access key, unless it is unchanged since the kit was made; to add it, give \
+                "the current S3 access key, unless it is unchanged since the kit was created; to add it, give \
                  the kit a new key with --new-passphrase or --shares"
                     .into(),
             );

@@ -77,7 +77,7 @@ pub(crate) fn unrestored_files(site: &Path, written: &[PathBuf]) -> Vec<String> 
     let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).into_iter().flatten().flatten());
     let lost = files.filter(|file| file.path().is_file() && !names.contains(file.file_name().as_os_str()));
     let say = |file: fs::DirEntry| {
-        format!("{} does not come back from the repository; renew the kit", escape::path(file.file_name()))
+        format!("{} is not restored from the repository; renew the kit", escape::path(file.file_name()))
     };
     lost.map(say).collect()
 }

@@ -177,10 +177,10 @@ fn ask_shares(needed: u8, mut shares: Vec<KeyShare>, context: &Context) -> Resul
     while shares.len() < usize::from(needed) {
         let prompt = format!("Share {} of {needed}: ", shares.len() + 1);
         let typed =
-            context.output.prompt(&prompt, "name a file with one share per line: --shares-file FILE")?;
+            context.output.prompt(&prompt, "specify a file with one share per line: --shares-file FILE")?;
         match KeyShare::parse(&typed) {
             Ok(share) if shares.iter().any(|other| other.is_same(&share)) => {
-                prompts().message("This is a share that you have typed already.");
+                prompts().message("You have already entered this share.");
             }
             Ok(share) => shares.push(share),
             Err(error) => prompts().message(&format!("{}.", explain_share_error(&typed, &error))),
@@ -193,11 +193,11 @@ fn ask_shares(needed: u8, mut shares: Vec<KeyShare>, context: &Context) -> Resul
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "The kit's key")]
 pub struct KitKeyArgs {
-    /// Print N shares of a new key, any M of which open the repository; each on its own sheet
+    /// Print N shares of a new key, any M of which open the repository; each share is printed on its own sheet
     #[arg(long, value_name = "M/N", value_parser = parse_sharing, conflicts_with = "key_inside")]
     pub shares: Option<ShareThreshold>,
 
-    /// Put a new key into the archive: whoever has the archive can read every backup
+    /// Store a new key in the archive: anyone who has the archive can read every backup
     #[arg(long)]
     pub key_inside: bool,
 

@@ -122,8 +122,8 @@ pub(crate) struct KitArchive {
 }
 
 impl KitArchive {
-    /// Whether the kit works only with the passphrase that it was made with: it contains that, or its shares
-    /// are printed, or it has secrets that are sealed with it.
+    /// Whether the kit works only with its original passphrase: it contains the passphrase, its shares are printed,
+    /// or it has secrets encrypted with the passphrase.
     fn is_passphrase_bound(&self) -> bool {
         self.passphrase.is_some() || self.manifest.sharing.is_some() || self.has_sealed
     }

@@ -107,15 +107,15 @@ fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context
     if context.output.console.is_interactive() && !context.output.json {
         context.output.warn(&escape::lines(failure.message()));
         let typed =
-            context.output.prompt("Bring it back from the bucket's versions now? [y/N] ", "add --recover")?;
+            context.output.prompt("Recover the repository from the bucket's versions now? [y/N] ", "add --recover")?;
         if ["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()) {
             return Ok(());
         }
     }
     let (url, file) = (escape::shell(url), escape::shell(&dir.join(PASSPHRASE).to_string_lossy()));
     Err(failure.hint(format!(
-        "run this again with --recover, which brings it back from the bucket's versions\n\
-         to look first: `lifeboat recover --repo {url} --passphrase-file {file}`"
+        "run this again with --recover, which recovers the repository from the bucket's versions\n\
+         to preview: `lifeboat recover --repo {url} --passphrase-file {file}`"
     )))
 }
 
@@ -145,7 +145,7 @@ pub(crate) fn manifest(dir: &Path, context: &Context) -> Result<KitManifest, Fai
     if !path.exists() {
         let urls = urls.ok_or_else(|| {
             Failure::usage(format!("there is no kit in {}", escape::path(dir)))
-                .hint("name its directory, or the repository with --repo")
+                .hint("specify the kit's directory, or the repository with --repo")
         })?;
         return Ok(KitManifest { urls, ..KitManifest::default() });
     }
@@ -161,7 +161,7 @@ pub(crate) fn with_first_reachable<T>(
     context: &Context,
     work: impl Fn(&str, &Context) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let mut last = Failure::usage("the kit names no repository");
+    let mut last = Failure::usage("the kit lists no repository");
     for url in &manifest.urls {
         let global = GlobalArgs {
             repo: Some(url.clone()),
@@ -194,12 +194,12 @@ pub(crate) fn with_first_reachable<T>(
     if last.kind() == ErrorKind::NoRepository && !last.is_soft_deleted {
         if manifest.urls.iter().all(|url| Scheme::of(url).is_bucket()) && context.global.as_of.is_none() {
             return Err(
-                last.hint("the bucket shows no earlier version of it either; name a copy with --repo")
+                last.hint("the bucket shows no earlier version of it either; specify a copy with --repo")
             );
         }
         let mounted = manifest.ways.iter().find_map(|connection| connection.mounted.as_deref());
         last =
-            last.hint(format!("mount {}, or say where it is now with --repo", mounted.unwrap_or("its disk")));
+            last.hint(format!("mount {}, or specify the repository's new location with --repo", mounted.unwrap_or("its disk")));
     }
     Err(last)
 }
@@ -212,13 +212,13 @@ fn install_credentials(dir: &Path, passphrase: &SecretText, context: &Context) -
         IdentitySet::passphrase(passphrase.clone()).open_slot(&read_bounded(&sealed, FILE_MAX_BYTES)?)?;
     let path = home.join(".aws/credentials");
     if path.exists() {
-        context.output.note(&format!("{} already exists, and is used", escape::path(&path)));
+        context.output.note(&format!("{} already exists; using it", escape::path(&path)));
         return Ok(());
     }
-    // After `key passwd`, the old passphrase opens the access key, and the new one the repository.
+    // After `key passwd`, the old passphrase opens the access key, and the new one opens the repository.
     let Some(text) = opened else {
         let failure = Failure::new(ErrorKind::Key, "this passphrase does not open the kit").hint(
-            "try again; if it was changed after the kit was made, run `lifeboat kit open` with the old one first, or set \
+            "try again; if it was changed after the kit was created, run `lifeboat kit open` with the old one first, or set \
              AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
         );
         return environment::named("AWS_ACCESS_KEY_ID").map(drop).ok_or(failure);

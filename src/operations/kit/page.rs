@@ -83,15 +83,15 @@ pub(crate) fn without_shares(
         SectionBody::Drawing {
             html: format!("<pre class=\"big\">{}</pre>", html::escape(&commands)),
             text: format!(
-                "As root on any Linux machine ({}), in the directory of the archive. {asks}, brings the \
-                 configuration back, and shows the command that brings the data back: type that next.",
+                "As root on any Linux machine ({}), in the directory of the archive. {asks}, restores the \
+                 configuration, and shows the command that restores the data: type that next.",
                 std::env::consts::ARCH
             ),
         },
     );
     for other in manifest.processors.iter().skip(1) {
         report.continue_section(SectionBody::Text(format!(
-            "If `uname -m` says {other}, type this after unpacking:"
+            "If `uname -m` prints {other}, type this after unpacking:"
         )));
         report.continue_section(SectionBody::Lines(vec![format!(
             "cp {} {FOLDER}/{PROGRAM}",
@@ -100,9 +100,9 @@ pub(crate) fn without_shares(
     }
     if context.settings().is_ok_and(|settings| settings.job.values().any(|job| job.is_whole_machine())) {
         report.continue_section(SectionBody::Text(
-            "To get the whole machine back on an empty disk, start it from this kit's rescue stick, and answer its \
-             questions. Without such a stick, do the above in any rescue system, and go on with these \
-             instead. The first shows the serial number of the disk. Then restart."
+            "To restore the whole machine onto an empty disk, boot it from this kit's rescue USB drive, and answer the \
+             questions. Without that drive, do the above in any rescue system, and continue with these commands \
+             instead. The first shows the serial number of the disk. Then reboot."
                 .into(),
         ));
         let rescue = format!("{FOLDER}/{PROGRAM} rescue {} --to-disk SERIAL", shell(&manifest.host));
@@ -126,10 +126,10 @@ pub(crate) fn without_shares(
     let version = env!("CARGO_PKG_VERSION");
     fact(
         "Program",
-        &format!("Lifeboat {version}; the archive has it for {}", manifest.processors.join(" and ")),
+        &format!("Lifeboat {version}; the archive contains builds for {}", manifest.processors.join(" and ")),
     );
     if manifest.sharing.is_none() && !key.is_inside {
-        fact("Passphrase is kept", BLANK);
+        fact("Passphrase is kept at", BLANK);
     }
     report.add("The backups", SectionBody::Pairs(facts));
     if let Some(url) = manifest.urls.first() {
@@ -199,7 +199,7 @@ fn add_share(report: &mut ReportDocument, manifest: &KitManifest, (number, share
             // A share always fits in a QR code.
             html: format!("{}<pre class=\"big\">{}</pre>", drawing.unwrap_or_default(), spelled.join("\n")),
             text: format!(
-                "Any {needed} of the {total} shares open all backups; one alone opens nothing. Keep it apart \
+                "Any {needed} of the {total} shares open all backups; one alone opens nothing. Keep this share apart \
                  from the others. The kit asks for it: lifeboat kit open. Made {}, key {}.",
                 format::utc(manifest.made),
                 manifest.slot

@@ -20,7 +20,7 @@ const PROCESSORS: [(u8, &str); 2] = [(62, "x86_64"), (183, "aarch64")];
 
 pub(crate) type ForeignExecutables = BTreeMap<&'static str, Vec<u8>>;
 
-/// Where the program for `processor` lies in the archive.
+/// The archive path of the program for `processor`.
 pub(crate) fn path_of(processor: &str) -> String {
     format!("{FOLDER}/{PROGRAM}-{processor}")
 }
@@ -35,9 +35,9 @@ pub(crate) fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<Foreign
         let reads_kits = || program.windows(SCHEMA.len()).any(|text| text == SCHEMA.as_bytes());
         let Some(processor) = processor_of(&program).filter(|processor| *processor != ARCH && reads_kits())
         else {
-            let text = format!("{} is not Lifeboat for another processor than {ARCH}", escape::path(path));
+            let text = format!("{} is not a Lifeboat executable for an architecture other than {ARCH}", escape::path(path));
             return Err(Failure::usage(text)
-                .hint("unpack that processor's release archive, and name its bin/lifeboat"));
+                .hint("unpack the release archive for that architecture, and specify its bin/lifeboat"));
         };
         programs.insert(processor, program);
     }

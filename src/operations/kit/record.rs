@@ -186,11 +186,11 @@ impl KitRecord {
         }
         if self.access.as_ref().is_some_and(|access| access.are_given_up) {
             return Some(
-                "the kit has an access key that this machine no longer uses; if that still works, `lifeboat kit test` says so",
+                "the kit has an access key that this machine no longer uses; run `lifeboat kit test` to check whether it still works",
             );
         }
         self.is_outdated(context)
-            .then_some("the kit is older than the configuration, runbooks or plans, or than the host's name")
+            .then_some("the configuration, runbooks, plans or host name changed after the kit was created")
     }
 
     /// Whether the configuration, the runbooks or the plans have changed since the kit was made.
@@ -276,7 +276,7 @@ pub struct AffectedKit {
     pub text: String,
 }
 
-/// The kits that `slot` has opened until now.
+/// The kits whose key slot was `slot`.
 fn opened_by(slot: &str, context: &Context) -> Vec<KitRecord> {
     KitRecord::all(context).into_iter().filter(|record| record.slot == slot).collect()
 }
@@ -284,14 +284,14 @@ fn opened_by(slot: &str, context: &Context) -> Vec<KitRecord> {
 fn invalidate(record: &KitRecord, why: &str, context: &Context) -> AffectedKit {
     record.amend(context, |record| record.has_lost_key = true);
     let (path, command) = (escape::path(&record.archive), record.renewal_command(context));
-    let text = format!("the kit {path} and its copies no longer work{why}; make it anew: {command}");
+    let text = format!("the kit {path} and its copies no longer work{why}; recreate it: {command}");
     AffectedKit { archive: Some(record.archive.clone()), is_spoiled: true, text }
 }
 
 /// The kit of another machine, if the slot was made for one.
 fn foreign_kit(slot: &str, what: &str) -> Option<AffectedKit> {
     SlotName::parse(slot).filter(|name| name.label == "kit")?;
-    let text = format!("{} was the key of a kit that another machine has made: {what}", escape::text(slot));
+    let text = format!("{} was the key of a kit created on another machine: {what}", escape::text(slot));
     Some(AffectedKit { archive: None, is_spoiled: true, text })
 }
 

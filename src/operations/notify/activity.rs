@@ -97,7 +97,7 @@ pub(super) fn event(host: &str, activity: &Activity, outcome: EventOutcome, text
     let (kind, name) = (activity.kind, &activity.name);
     let how = match outcome {
         EventOutcome::Missed if kind == "lock-audit" => {
-            "found objects whose lock ends soon, or that have none"
+            "found objects whose lock is missing or expires soon"
         }
         EventOutcome::Missed if kind == "lock-extend" => "could not lock everything",
         EventOutcome::Started => "started",
@@ -107,7 +107,7 @@ pub(super) fn event(host: &str, activity: &Activity, outcome: EventOutcome, text
         EventOutcome::Failed => "failed",
         EventOutcome::Missed => "is overdue",
         EventOutcome::Damage => "found damage",
-        EventOutcome::Notice => "has news",
+        EventOutcome::Notice => "has a notice",
     };
     let how = activity.outcome_text.as_deref().unwrap_or(how);
     let what = match kind {

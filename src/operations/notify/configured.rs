@@ -49,7 +49,7 @@ impl SecretResolver for CliSecrets {
             SecretSource::Command(script) => secret_of(Invocation::shell(script)),
             SecretSource::Program(words) => {
                 let (program, arguments) =
-                    words.split_first().ok_or("the program for a secret has no name")?;
+                    words.split_first().ok_or("the command for a secret is empty")?;
                 secret_of(Invocation::new(program, arguments))
             }
         }

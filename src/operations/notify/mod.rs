@@ -49,7 +49,7 @@ pub(crate) struct EventSender {
 }
 
 impl EventSender {
-    /// A sender for events of `activity`; `None` if no rule asks for any.
+    /// A sender for events of `activity`; `None` if no rule subscribes to them.
     fn open(context: &Context, activity: &Activity) -> Result<Option<Self>, Failure> {
         let notifications = Notifications::open(context)?;
         let rules = rules(context, &notifications, activity.job.as_ref(), activity.repository.as_ref())?;
@@ -335,7 +335,7 @@ pub fn warn(context: &Context, delivered: &DeliveryStats) {
         context.output.warning(what);
     }
     if delivered.pending > 0 && !delivered.errors.is_empty() {
-        context.output.note("it stays in the outbox and is sent again later; see `lifeboat notify outbox`");
+        context.output.note("the message stays in the outbox and will be retried; see `lifeboat notify outbox`");
     }
 }
 

@@ -42,7 +42,7 @@ pub fn raise_again(context: &Context, activity: &Activity, state: &RunState) {
     match is_reported {
         Ok(true) => {}
         Ok(false) => {
-            let outcome_text = Some("had halted and continues here".to_owned());
+            let outcome_text = Some("had halted, and is resuming on this host".to_owned());
             let activity = Activity { outcome_text, ..activity.clone() };
             let findings = format!("It had halted at {step}: {why}");
             notify::notify(context, &activity, EventOutcome::Failed, &findings);

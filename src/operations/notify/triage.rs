@@ -37,7 +37,7 @@ pub(crate) fn is_interactive(context: &Context, activity: &Activity) -> bool {
 }
 
 /// Whether a run that has ended with the error `kind` looks mistyped. Without a terminal it may come from somebody's
-/// own cron line, so a command line that has succeeded before, or comes again later, does not count as a typo.
+/// own cron line, so a command line that has succeeded before, or is repeated later, does not count as a typo.
 pub(super) fn is_likely_typo(context: &Context, activity: &Activity, kind: Option<ErrorKind>) -> bool {
     let Ok(settings) = context.settings() else { return false };
     if is_scheduled(context)

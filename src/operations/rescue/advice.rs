@@ -121,7 +121,7 @@ pub(crate) fn print_next_steps(
     Ok(())
 }
 
-/// Says what to do once a rebuilt machine has started.
+/// Says what to do once a rebuilt machine has booted.
 pub(crate) fn after_rebuild(
     record: &RecoveryRecord,
     before: Option<Timestamp>,
@@ -132,7 +132,7 @@ pub(crate) fn after_rebuild(
         let mut own = snapshot_list.snapshots.iter().filter(|one| one.id == id && !is_full_system(one));
         own.any(|one| one.attachments.iter().any(|one| one.kind == KIND_PROJECT))
     };
-    let mut text = "start the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
+    let mut text = "boot the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
     for job in &record.jobs {
         for finding in &job.findings {
             let (id, options) = match (&finding.problem, job.snapshots.first()) {
@@ -154,7 +154,7 @@ pub(crate) fn after_rebuild(
     }
     if text.contains('\n') && record.jobs.iter().any(|job| !job.survived.is_empty()) {
         text.push_str(
-            "\nLeave out what is on a disk that has survived: these commands would replace its newer data.",
+            "\nSkip anything that is on a surviving disk: these commands would replace its newer data.",
         );
     }
     context.output.note(&text.replacen('\n', "; then restore what is missing:\n", 1));
@@ -177,7 +177,7 @@ fn load_command(
     }
     let has_log = |one: &&Snapshot| one.attachments.iter().any(|dump| dump.name == name && has_window(dump));
     if let Some(one) = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).find(has_log) {
-        // After an earlier recovery, the newest base backup may lie on a timeline that was abandoned.
+        // After an earlier recovery, the newest base backup may be on a timeline that was abandoned.
         let latest = shell(&format!("latest@{}", name_of(one)));
         return Some(format!("lifeboat database restore {latest} {}{at} --to DIR", shell(name)));
     }
@@ -228,17 +228,17 @@ fn print_advice(
     print("to restore what is missing", missing, remarks);
     let commands =
         record.jobs.iter().flat_map(|job| replace_commands(job, at, snapshot_list, reading)).collect();
-    print("to replace a database by its backup, and LOSE what it has now", commands, Vec::new());
+    print("to replace a database with its backup, and LOSE its current data", commands, Vec::new());
     let is_refused =
         |job: &&JobRecovery| job.findings.iter().any(|one| one.problem == FindingCause::ProjectExists);
     let before = before.map(|time| format!(" --before {}", shell(&format_exact(time)))).unwrap_or_default();
     let command =
         |job: &JobRecovery| format!("lifeboat rescue {} --target /{before} --replace", shell(&job.name));
     let commands = record.jobs.iter().filter(is_refused).map(command).collect();
-    print("to replace a project by its backup, and LOSE what it has now", commands, Vec::new());
+    print("to replace a project with its backup, and LOSE its current data", commands, Vec::new());
     let commands = record.jobs.iter().filter_map(restore_elsewhere_command).collect();
     print(
-        "to get the paths that the system has kept, and copy your own files from them",
+        "to restore the skipped system paths elsewhere, so that you can copy your own files from them",
         commands,
         Vec::new(),
     );

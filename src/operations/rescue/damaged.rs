@@ -48,9 +48,9 @@ pub(crate) fn add_findings(
     for one in &scope.snapshot_list.unreadable {
         let what = format!("snapshot {}", one.id.short());
         let (verdict, state) = if one.lacks_key {
-            (RecoveryVerdict::Partial, "cannot be checked, so there may be newer data than this")
+            (RecoveryVerdict::Partial, "cannot be checked, so newer data may exist")
         } else {
-            (RecoveryVerdict::Damage, "is damaged, so newer data than this may be lost")
+            (RecoveryVerdict::Damage, "is damaged, so newer data may be lost")
         };
         let why = format!("its record {state}: {}", one.why);
         let is_same_host = |host: &&mut HostRescue| host_for_key(&host.name) == one.host;

@@ -41,7 +41,7 @@ pub(crate) fn report_space(
             .filter(|_| is_here)
             .map(|dir| nearest_existing_dir(dir.as_ref()));
         let Some((room, place)) = place.and_then(|place| Some((free(&place).ok()?, place))) else {
-            context.output.note(&format!("room for the database {} cannot be checked", escape::text(name)));
+            context.output.note(&format!("cannot check the free space for the database {}", escape::text(name)));
             continue;
         };
         let (_, _, needed) = by_device.entry(room.device).or_insert((place, room.bytes, 0u64));
@@ -60,7 +60,7 @@ pub(crate) fn report_space(
         if needed <= left {
             context.output.note(&text);
         } else {
-            context.output.warn(&format!("{text}: make room first, or the server may fill its disk"));
+            context.output.warn(&format!("{text}: free up space first, or the server may fill its disk"));
         }
     }
     Ok(())

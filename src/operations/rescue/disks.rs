@@ -79,12 +79,12 @@ pub(crate) fn rebuild(
     show::hardware(&plan.forecast.hardware, context)?;
     plan.forecast.warnings.iter().for_each(|warning| context.output.warning(&escape::text(warning)));
     plan::ensure_space(&[plan])
-        .map_err(|failure| failure.hint("take a larger disk, or for an image another directory"))?;
+        .map_err(|failure| failure.hint("use a larger disk or, for an image, another directory"))?;
     saved::put(&state_dir, plan)?;
     if request.dry_run {
         return Ok(None);
     }
-    // An image that does not exist yet overwrites nothing, and one that this rescue has begun is its own.
+    // An image that does not exist yet overwrites nothing, and one that this rescue has begun may be reused.
     let is_own = |path: &str| !Path::new(path).exists() || rescue.plans.contains(&plan.id) && !request.wipe;
     let mut confirmed = request.confirm.clone();
     confirmed.extend(plan.content.target.disks.iter().filter_map(|disk| match &disk.disk.place {
@@ -96,7 +96,7 @@ pub(crate) fn rebuild(
     let run = |running: &rescue::context::RescueContext<'_>| {
         execute(running, &original, &mut all[0], &confirmed).map_err(with_hint)
     };
-    let again = "the same command continues from there";
+    let again = "run the same command again to continue";
     match with_rescue_context(context, indexed, &request.secret, run)? {
         RebuildOutcome::Built => {}
         RebuildOutcome::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
@@ -106,7 +106,7 @@ pub(crate) fn rebuild(
     if let Some(own) =
         original.system_job(&mut all[0].jobs).filter(|_| rescue.before.is_some() && !survived.is_empty())
     {
-        let why = "it has survived, and was not put back to the time of --before; for that, rebuild on its disk too, with --wipe";
+        let why = "it survived, and was not rolled back to the --before time; to roll it back, rebuild on its disk too, with --wipe";
         own.report(RecoveryVerdict::Partial, "disks", Vec::from_iter(survived).join(", "), why);
     }
     let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;

@@ -41,7 +41,7 @@ pub(crate) fn execute(
         let loads = result.inspect_err(|failure| {
             // An unconfirmed rescue never started, so discard it and let the next one use newer snapshots.
             if !is_begun && failure.kind() == ErrorKind::Waiting {
-                warnings::record(rescue.remove(&state_dir), "the next rescue will take the same snapshots");
+                warnings::record(rescue.remove(&state_dir), "the next rescue will use the same snapshots");
             }
         })?;
         if let Some(plan) = host.plan.as_ref().filter(|_| loads.is_none()) {
@@ -59,9 +59,9 @@ pub(crate) fn execute(
 }
 
 fn waiting_failure(plan: &BuiltPlan) -> Failure {
-    let what = format!("a step of the plan {} waits for a person", plan.content.name);
+    let what = format!("a step of the plan {} needs manual action", plan.content.name);
     Failure::new(ErrorKind::Waiting, what).hint(format!(
-        "`lifeboat plan apply {}` shows which and why; then repeat this command",
+        "`lifeboat plan apply {}` shows the step and the reason; then repeat this command",
         plan.short_id()
     ))
 }

@@ -27,7 +27,7 @@ fn one_of(question: &str, default: &str, others: &[&str], context: &Context) -> 
         let prompt = format!("{} (Enter: {default})? ", escape::text(question));
         match context
             .output
-            .prompt(&prompt, "name the disks with --to-disk")?
+            .prompt(&prompt, "specify the disks with --to-disk")?
             .trim()
             .trim_start_matches("/dev/")
         {
@@ -71,7 +71,7 @@ fn names_of(disk: &DiskInfo) -> impl Iterator<Item = &str> {
     [disk.name.as_str()].into_iter().chain(disk.serial.as_deref())
 }
 
-/// A disk that holds something may be picked too: the plan asks for its name again before it is overwritten.
+/// A disk that contains data may be picked too: the plan asks for its name again before it is overwritten.
 pub(crate) fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskSpec>, Failure> {
     let (storage, here, mut free) = (&state.storage, hardware::signatures(), list_writable_disks(context)?);
     let survivors = survivors::find(storage, &here, |disk| mount_points(storage, disk).contains("/"));
@@ -84,7 +84,7 @@ pub(crate) fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskSp
         let nearest = empty.min_by_key(|disk| disk.size_bytes.abs_diff(old.size_bytes));
         let has_survived = survivors::has_fully_survived(storage, &survivors, &old.key);
         let default = if has_survived {
-            "keep it, for it has survived"
+            "keep the surviving disk"
         } else {
             nearest.map_or(NONE, |disk| &disk.name)
         };
@@ -98,7 +98,7 @@ pub(crate) fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskSp
     }
     if named.is_empty() {
         return Err(Failure::usage("no disk was chosen")
-            .hint("a disk that is not listed lacks a driver, or a volume on its RAID controller"));
+            .hint("if a disk is not listed, its driver is missing, or its RAID controller has no volume"));
     }
     Ok(mapping::map_disks(state, &named, None, true)?)
 }
@@ -134,7 +134,7 @@ pub(crate) fn interfaces(
             .map(|address| format!(", with {}", address.with_prefix()))
             .unwrap_or_default();
         let answer =
-            one_of(&format!("Which network card replaces {}{address}", old.name), default, &names, context)?;
+            one_of(&format!("Which network interface replaces {}{address}", old.name), default, &names, context)?;
         chosen.push(mapping::parse_interface(state, &format!("{}={answer}", old.name), here)?);
     }
     Ok(())

@@ -134,7 +134,7 @@ fn warn_of_stopped_servers(
             .err()
             .and_then(|error| start_hint(engine, &error.why, error.cause == Some(FailureCause::NotInstalled)))
         {
-            context.output.warn(&format!("no server runs for the database {}: {hint}", escape::text(name)));
+            context.output.warn(&format!("no server is running for the database {}: {hint}", escape::text(name)));
         }
     }
     Ok(())
@@ -146,7 +146,7 @@ pub(crate) fn ensure_space(plans: &[&BuiltPlan]) -> Result<(), Failure> {
         if !space.fits {
             let error = DrillError::NoSpace { name: "the rescue".to_owned(), space };
             return Err(Failure::of(error.kind(), &error)
-                .hint("make room, name another --target, or bring fewer hosts or jobs back at a time"));
+                .hint("free up space, specify another --target, or restore fewer hosts or jobs at a time"));
         }
     }
     Ok(())

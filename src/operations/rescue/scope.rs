@@ -131,7 +131,7 @@ pub(crate) fn resolve_scope(
     if there.is_empty() {
         let which = if snapshot_list.unreadable.is_empty() { "snapshots" } else { "readable snapshots" };
         return Err(none_that_old(named.first()).or_else(|| none_that_old(None)).unwrap_or_else(|| {
-            Failure::usage(format!("the repository has no {which}, so there is nothing to bring back"))
+            Failure::usage(format!("the repository has no {which}, so there is nothing to restore"))
                 .hint("if they were deleted, see `lifeboat recover`")
         }));
     }
@@ -166,12 +166,12 @@ pub(crate) fn resolve_scope(
         let hosts = if hosts.is_empty() { there } else { hosts };
         let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
         return Err(
-            Failure::usage("a running system can replace one host only").hint(format!("name one of {hosts}"))
+            Failure::usage("a running system can replace one host only").hint(format!("specify one of {hosts}"))
         );
     }
     if !request.to_disk.is_empty() && hosts.len() != 1 {
         let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
-        return Err(Failure::usage("--to-disk rebuilds one host").hint(format!("name one of {hosts}")));
+        return Err(Failure::usage("--to-disk rebuilds one host").hint(format!("specify one of {hosts}")));
     }
     let clones = newest.iter().filter(is_asked).filter(|one| one.twin.is_some()).map(|one| host_of(one));
     let clones: BTreeSet<String> = clones.collect();
@@ -179,14 +179,14 @@ pub(crate) fn resolve_scope(
         let clones = clones.into_iter().collect::<Vec<_>>().join(" and ");
         context.output.note(&format!(
             "{clones} are several machines with the same name, or one that was reinstalled: all are \
-             restored unless you name one"
+             restored unless you specify one"
         ));
     }
     let is_passed = |one: &Snapshot| !newest.iter().any(|new| new.host == one.host && new.imported.is_some());
     let mut imported = snapshot_list.snapshots.iter().filter(|one| one.imported.is_some());
     if imported.any(|one| hosts.contains(&host_of(one)) && is_passed(one)) {
         context.output.note(
-            "imported snapshots are passed over where a host has its own; `lifeboat restore` reads them",
+            "imported snapshots are skipped for hosts with Lifeboat snapshots; `lifeboat restore` can read them",
         );
     }
     drop_retired_projects(&names, request.before.is_none(), context, repository, &mut snapshot_list);
@@ -228,7 +228,7 @@ fn last_mass_change<'a>(
     Some((marked, latest.min(intact.finished.plus(Duration::from_secs(300)))))
 }
 
-/// A snapshot from after a mass change may hold what an intruder has encrypted.
+/// A snapshot from after a mass change may contain files encrypted by an attacker.
 fn warn_of_mass_change(context: &Context, snapshot_list: &SnapshotList, newest: &Snapshot, now: Timestamp) {
     if let Some((marked, time)) = last_mass_change(snapshot_list, newest, now) {
         context.output.warning(&format!(
@@ -257,7 +257,7 @@ fn time_of(
         Some((!mass_change::is_unacknowledged(&[one], marked), time))
     });
     times.min().map(|(_, time)| time).ok_or_else(|| {
-        Failure::usage("no recent snapshot shows a mass change").hint("give a time before the attack instead")
+        Failure::usage("no recent snapshot shows a mass change").hint("specify a time before the attack instead")
     })
 }
 
@@ -288,7 +288,7 @@ fn drop_later_snapshots(snapshot_list: &mut SnapshotList, time: Timestamp) -> Ve
         let at = dates.rewrite_time(one).filter(|at| *at > time && is_proven(one))?;
         let (what, at) = (describe(one), format::timestamp(at));
         let text = format!(
-            "{what}, is a rewritten version from {at}; `lifeboat recover` shows if its original can come back"
+            "{what}, is a rewritten version from {at}; `lifeboat recover` shows whether the original can be recovered"
         );
         Some(SuspectSnapshot { snapshot: (*one).clone(), text, has_earlier: true })
     };
@@ -361,10 +361,10 @@ fn prompt_hosts(there: &BTreeSet<String>, context: &Context) -> Vec<String> {
 }
 
 fn prompt_target(context: &Context) -> Result<PathBuf, Failure> {
-    let prompt = "Where to? A directory, or / to turn this running system into the lost one: ";
+    let prompt = "Restore where? A directory, or / to turn this running system into the lost one: ";
     match context.output.console.ask(prompt) {
         Ok(typed) if !typed.trim().is_empty() => Ok(absolute(Path::new(typed.trim()))),
-        _ => Err(Failure::usage("say where to restore, with --target").hint(
+        _ => Err(Failure::usage("specify where to restore with --target").hint(
             "--target DIR takes an empty directory or a mounted disk; --target / is this running system; \
              --to-disk SERIAL rebuilds the machine on a new disk",
         )),

@@ -91,14 +91,14 @@ pub(crate) fn note_continuation(rescue: &RescueState, context: &Context) {
     let began = format::timestamp(rescue.began);
     if rescue.disks.is_empty() {
         context.output.note(&format!(
-            "continuing the rescue to {} that was begun at {began}: restored data is compared again; \
-             --restart takes newer snapshots",
+            "continuing the rescue to {} that started at {began}: restored data is compared again; \
+             --restart uses newer snapshots",
             escape::path(&rescue.target)
         ));
     } else {
         context
             .output
-            .note(&format!("continuing the rebuild that was begun at {began}; --restart --wipe starts over"));
+            .note(&format!("continuing the rebuild that started at {began}; --restart --wipe starts over"));
     }
 }
 

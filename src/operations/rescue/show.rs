@@ -58,13 +58,13 @@ pub(crate) fn plan(
     text.push_str(&format!("\ntarget    {}\n", escape::text(target)));
     for space in space(plans) {
         let (needed, free) = (format::size(space.needed_bytes), format::size(space.free_bytes));
-        text.push_str(&format!("room      {needed} needed in {}, {free} free\n", escape::text(&space.place)));
+        text.push_str(&format!("space     {needed} needed in {}, {free} free\n", escape::text(&space.place)));
     }
     for plan in plans {
         let name = escape::text(&plan.content.name);
         let time = estimate(&plan.forecast.total);
         text.push_str(&format!(
-            "expected  {time} (`lifeboat plan show {}` has every step of {name})\n",
+            "expected  {time} (`lifeboat plan show {}` lists every step of {name})\n",
             plan.short_id()
         ));
     }

@@ -39,14 +39,14 @@ pub(crate) fn offer_healthy(
         };
         let back_to = |at: usize| {
             let command = command(time_between(own[at], own[at + 1]));
-            format!("{}; to go back to that, and lose all later data: {command}", describe(own[at]))
+            format!("{}; to roll back to that snapshot, and lose all later data: {command}", describe(own[at]))
         };
         let Some(healthy) = last_healthy(&faults) else {
             let is_recent =
                 |at: &usize| snapshot.time.seconds - own[at + 1].time.seconds < UPGRADE_AGE_MAX_SECONDS;
             if let Some(at) = last_before_upgrade(&images, &faults).filter(is_recent).filter(|_| replaces) {
                 context.output.warning(&format!(
-                    "the newest snapshot was made after an upgrade, and does not undo it; the last one before is {}",
+                    "the newest snapshot was taken after an upgrade, so restoring it does not undo it; the last one before the upgrade is {}",
                     back_to(at)
                 ));
             }
@@ -66,7 +66,7 @@ pub(crate) fn offer_healthy(
             let newest =
                 command(Timestamp { seconds: now.seconds.max(snapshot.finished.seconds) + 1, nanos: 0 });
             return Err(Failure::new(ErrorKind::Partial, format!("nothing was changed: {text}"))
-                .hint(format!("{offer}\nto restore the newest all the same: {newest}")));
+                .hint(format!("{offer}\nto restore the newest snapshot anyway: {newest}")));
         }
         context.output.warning(&format!("{text}; {offer}"));
     }

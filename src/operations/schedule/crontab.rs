@@ -56,7 +56,7 @@ impl UserCrontab {
         Self { lines }
     }
 
-    /// The names of the tasks that it starts.
+    /// The names of the tasks that the crontab starts.
     pub(crate) fn tasks(&self) -> Vec<String> {
         let mut tasks: Vec<String> = self.lines.iter().filter_map(|(task, _)| task.clone()).collect();
         tasks.sort();
@@ -70,7 +70,7 @@ impl UserCrontab {
         own.map(|(_, line)| String::from_utf8_lossy(line)).collect()
     }
 
-    /// Whether it has every line of `text`, comments aside.
+    /// Whether the crontab contains every line of `text`, comments aside.
     pub(crate) fn has(&self, text: &str) -> bool {
         let mut wanted = text.split_inclusive('\n').filter(|line| !line.starts_with('#'));
         wanted.all(|line| self.lines.iter().any(|(_, own)| own == line.as_bytes()))
@@ -80,7 +80,7 @@ impl UserCrontab {
         self.lines.retain(|(task, _)| !task.as_deref().is_some_and(&is_chosen));
     }
 
-    /// Makes `text` the lines of `task`. They go to the end, because their variables hold for all later lines.
+    /// Makes `text` the lines of `task`. They go to the end, because their variables apply to all later lines.
     pub(crate) fn set(&mut self, task: &str, text: &str) {
         if self.text_of(task) != text {
             self.remove(|own| own == task);

@@ -49,7 +49,7 @@ fn changed(
     Ok(changed)
 }
 
-/// Writes the `chosen` tasks, and removes those that are gone; returns whether anything has changed.
+/// Writes the `chosen` tasks, and removes those no longer configured; returns whether anything has changed.
 fn update(
     location: &ScheduleLocation,
     chosen: &[&ScheduledTask],
@@ -112,7 +112,7 @@ pub fn install(request: &ScheduleOptions, context: &Context) -> CommandResult {
     )?;
     if location.lacks_cron() {
         return Err(Failure::new(ErrorKind::Failed, "cron is not running, so no backup will start")
-            .hint("install and start it, such as with `apt install cron` and `service cron start`"));
+            .hint("install and start it, for example with `apt install cron` and `service cron start`"));
     }
     if let Some(other) = other {
         let mut replaced = other.own_files();

@@ -129,7 +129,7 @@ impl ScheduleLocation {
 
     pub fn files(&self, task: &ScheduledTask, context: &Context) -> Result<Vec<(String, String)>, Failure> {
         let files = task.files(self.scheduler, &self.installation(task, context)?);
-        files.map_err(|unfit| Failure::usage(unfit.to_string()).hint("rename it, or name a link to it"))
+        files.map_err(|unfit| Failure::usage(unfit.to_string()).hint("rename it, or use a symlink to it"))
     }
 
     pub(crate) fn installation(
@@ -214,7 +214,7 @@ impl ScheduleLocation {
         }
     }
 
-    /// Forgets that the `chosen` tasks were installed, and ends their alarms.
+    /// Forgets that the `chosen` tasks were installed, and resolves their alarms.
     pub(crate) fn forget(&self, chosen: impl Fn(&str) -> bool, context: &Context) {
         let names = installed::forget(|task| self.is_live && chosen(task), context);
         for task in names.iter().filter(|_| context.settings().is_ok()) {
@@ -263,7 +263,7 @@ impl ScheduleLocation {
         })
     }
 
-    /// False if systemd does not answer, as when a user's command runs outside a login session.
+    /// False if systemd does not respond, as when a user's command runs outside a login session.
     pub(crate) fn is_reachable(&self) -> bool {
         self.systemctl(&["show", "--property=Version"]).is_ok()
     }

@@ -68,7 +68,7 @@ pub fn select_tasks(
     let tasks = tasks(context)?;
     if tasks.is_empty() {
         return Err(Failure::usage("the configuration schedules nothing").hint(
-            "add `schedule = \"daily 02:17\"` to a [job.NAME] of lifeboat.toml, or end all scheduled runs \
+            "add `schedule = \"daily 02:17\"` to a [job.NAME] of lifeboat.toml, or stop all scheduled runs \
              with `lifeboat schedule remove`",
         ));
     }
@@ -123,7 +123,7 @@ pub fn not_checked(context: &Context) -> Option<CheckRecord> {
     let is_unknown = has_any(context)
         && tasks(context).is_ok_and(|tasks| !tasks.is_empty())
         && inactive_and_active(context).is_none();
-    let result = CheckResult::not_checked("the scheduler cannot be asked from here");
+    let result = CheckResult::not_checked("the scheduler cannot be queried from here");
     is_unknown.then(|| CheckRecord::optional("whether the scheduled tasks will start", result))
 }
 
@@ -185,7 +185,7 @@ fn repository_of(task: &ScheduledTask, context: &Context) -> Result<RepositoryCh
     context.repository(Some(&named))
 }
 
-/// Ends the alarm for a task that could not start. The title must not suggest that the task has run.
+/// Resolves the alarm for a task that could not start. The title must not suggest that the task has run.
 fn resolve_alarm(task: &ScheduledTask, context: &Context) {
     notify::resolve(
         context,

@@ -19,9 +19,9 @@ pub(crate) fn expect_keys(tasks: &[&ScheduledTask], context: &Context) -> Result
     let Some(task) = tasks.iter().find(|task| repositories[&task.repository].are_key_files_missing()) else {
         return Ok(());
     };
-    let text = format!("[repository.{}] names a key that is not on this machine", task.repository);
+    let text = format!("[repository.{}] refers to a key that is not on this machine", task.repository);
     Err(Failure::new(ErrorKind::Key, text)
-        .hint("`lifeboat setup` makes a new one, and installs the schedule"))
+        .hint("`lifeboat setup` creates a new key, and installs the schedule"))
 }
 
 /// Warns about things a scheduled run may lack. Not errors: a drop-in or an instance role may supply them.
@@ -53,7 +53,7 @@ pub(crate) fn warn(
         && qemu::program().is_none()
     {
         context.output.warning(
-            "`boot_every` needs QEMU, which is not installed; `lifeboat drill --boot` names the packages",
+            "`boot_every` needs QEMU, which is not installed; `lifeboat drill --boot` lists the packages",
         );
     }
     if environment::current_exe().is_ok_and(|program| kit::is_unpacked(&program)) {

@@ -40,7 +40,7 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     let found = tasks(context).and_then(|tasks| {
         tasks.into_iter().find(|task| task.name == name).ok_or_else(|| {
             Failure::usage(format!("nothing called {name} is scheduled"))
-                .hint("`lifeboat schedule install` removes timers of jobs that are gone")
+                .hint("`lifeboat schedule install` removes timers of jobs that no longer exist")
         })
     });
     let task = found.inspect_err(|failure| {
@@ -77,7 +77,7 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
         }
     } else if task.arguments[0] == "drill" && all.iter().any(|other| history.is_catching_up(other, context)) {
         // The drill would report the last backup as too old.
-        return postpone(&task, "a missed backup comes first", &history, context);
+        return postpone(&task, "a missed backup must run first", &history, context);
     } else if task.arguments[0] == "drill" && is_behind(&choice, context) {
         return postpone(&task, "this disk has had no backup since it was connected", &history, context);
     } else if is_on_battery(Path::new(POWER_SUPPLY_DIR)) && !is_urgent(&task, &history, context)? {

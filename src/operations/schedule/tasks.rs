@@ -1,7 +1,7 @@
 //! The scheduled runs of a configuration: its backups, and the maintenance of its repositories.
 //!
 //! Only configured tasks run: forgetting if a job has a retention policy, checks and drills if there is an
-//! objective for them, and so on. A host whose key does not allow a task leaves it out.
+//! objective for them, and so on. A host whose key does not allow a task skips it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -45,13 +45,13 @@ fn run_each(context: &Context) -> Result<TrialOutcome, Failure> {
         if exit == ExitReason::Exited(0) {
             context.output.note(&format!("{what}: done"));
         } else if is(ErrorKind::Partial) || is(ErrorKind::Degraded) {
-            context.output.warning(&format!("{what} was done only in part: {}", output.replace('\n', "; ")));
+            context.output.warning(&format!("{what} succeeded only partly: {}", output.replace('\n', "; ")));
             worst = worst.max(TrialOutcome::Partial);
         } else if is(ErrorKind::Deferred) || is(ErrorKind::Busy) {
-            let why = output.lines().last().unwrap_or("it is running already");
+            let why = output.lines().last().unwrap_or("it is already running");
             context
                 .output
-                .warning(&format!("{what} has not been tried ({why}); run `lifeboat setup` again later"));
+                .warning(&format!("{what} was not tested ({why}); run `lifeboat setup` again later"));
             worst = TrialOutcome::Postponed;
         } else {
             return Err(Failure::new(ErrorKind::Failed, format!("{what} fails:\n{output}")).hint(advice()));
@@ -67,10 +67,10 @@ fn run_each(context: &Context) -> Result<TrialOutcome, Failure> {
 
 fn advice() -> &'static str {
     if environment::named("SSH_AUTH_SOCK").is_some() {
-        "scheduled runs have neither this shell's variables nor its ssh agent; for a server, make a key without a \
-         passphrase, install it with ssh-copy-id, and name it with `identity=FILE` in the repository's url"
+        "scheduled runs have neither this shell's variables nor its ssh agent; for a server, create a key without a \
+         passphrase, install it with ssh-copy-id, and specify it with `identity=FILE` in the repository's url"
     } else {
-        "scheduled runs have none of this shell's variables, and cannot ask for a password"
+        "scheduled runs have none of this shell's variables, and cannot prompt for a password"
     }
 }
 

@@ -45,7 +45,7 @@ pub(crate) enum SetupAction {
     WriteFiles(Vec<(PathBuf, String)>),
     /// Makes the PostgreSQL servers of this job archive their WAL.
     EnableArchiving(String),
-    /// Makes this machine's first backup of a job.
+    /// Runs this machine's first backup of a job.
     Backup(String),
     /// Runs this command, with the kit's passphrase as input.
     Kit(Vec<OsString>),

@@ -64,7 +64,7 @@ impl ConfigAddition {
         }
         if config::parse(&text, path, &context.environment).is_err() {
             context.output.warning(&format!(
-                "this cannot be appended to the configuration; add it by hand:\n{}",
+                "this cannot be appended to the configuration; add it manually:\n{}",
                 proposal.text
             ));
             return Ok(None);
@@ -85,7 +85,7 @@ fn new_disks(jobs: &JobScopes, inventory: &Inventory, url: &str, context: &Conte
     DiskSelection::classify(coverages, &job.files.rules, url, &inventory.storage, context)
 }
 
-/// The offset in `text` behind the last item of the list `key` of the job `FILES_JOB`.
+/// The offset in `text` after the last item of the list `key` of the job `FILES_JOB`.
 fn end_of_list(text: &str, key: &str) -> Option<usize> {
     let top = DeTable::parse(text).ok()?;
     let list = top.get_ref().get("job")?.get_ref().get(FILES_JOB)?.get_ref().get(key)?;

@@ -50,7 +50,7 @@ pub(crate) struct SetupAnswers {
     join_lines: String,
     pub sources: Vec<PathBuf>,
 
-    /// More lines for the job: what it leaves out.
+    /// More lines for the job: its excludes.
     rules: String,
     recipients: NotifyTarget,
     schedule: String,
@@ -112,7 +112,7 @@ impl SetupAnswers {
             Some(invitation) => context.global.repo.clone().or(Some(invitation.url.clone())),
             None => context.repository(None).ok().map(|choice| choice.url),
         };
-        let question = &format!("Where to: {}", location::ADDRESS_FORMS);
+        let question = &format!("Where to back up to: {}", location::ADDRESS_FORMS);
         let usual = restic.and_then(ResticMigration::sibling_location).unwrap_or_default();
         let url = prompter.ask(url.as_deref(), question, &usual, |typed| normalise_url(typed, context))?;
         let url = bucket::with_shell_options(url);
@@ -124,7 +124,7 @@ impl SetupAnswers {
         if restic.is_none() {
             whole_machine::exclude_caches(&sources, inventory, &mut excludes);
         }
-        let question = "Who is notified of failures: a mail address, the URL of a webhook or ping, or nobody";
+        let question = "Who is notified of failures: an email address, a webhook or ping URL, or nobody";
         let mut recipients = prompter.ask(
             request.notify.as_deref().or(invitation.map(|_| "nobody")),
             question,
@@ -199,7 +199,7 @@ impl SetupAnswers {
             JobProposer { request, inventory, jobs, databases, policy_lines, declined, context }.propose()?;
         if request.point_in_time.is_some() && !answers.proposal.archives {
             return Err(Failure::usage(
-                "--point-in-time needs a PostgreSQL server on this machine that lets us in",
+                "--point-in-time needs a PostgreSQL server on this machine that accepts a login",
             )
             .hint(
                 "start it, and run this as root; for one in a container, see `lifeboat man point-in-time`",
@@ -235,7 +235,7 @@ impl SetupAnswers {
     pub(crate) fn schedule_summary(&self) -> Option<String> {
         let check = match self.recipients {
             NotifyTarget::Hook { kind: "healthchecks", .. } => {
-                " Give the check that period, and a grace time of 2 hours or more."
+                " In Healthchecks, set the check to that period, with a grace time of 2 hours or more."
             }
             _ => "",
         };
@@ -404,8 +404,8 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
     let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
     let hook = path.with_file_name(HOOK_FILE);
     let path = if *option == "--notify" && hook.exists() { &hook } else { path };
-    Err(Failure::usage(format!("{} already exists, and is not changed", escape::path(path)))
-        .hint(format!("{option} differs from that file: edit the file, or leave out {option}")))
+    Err(Failure::usage(format!("{} already exists, and will not be changed", escape::path(path)))
+        .hint(format!("{option} differs from that file: edit the file, or omit {option}")))
 }
 
 /// Splits a line at spaces, except between quotes and after a backslash.
@@ -427,7 +427,7 @@ fn split_paths(line: &str) -> Vec<PathBuf> {
 /// Normalises a repository URL, making a directory path absolute.
 fn normalise_url(typed: &str, context: &Context) -> Result<String, Failure> {
     if typed.is_empty() {
-        return Err(Failure::usage("a place to back up to is needed").hint("name it with --repo"));
+        return Err(Failure::usage("a repository location is required").hint("specify it with --repo"));
     }
     let url = context.address(typed);
     Ok(check_url(&url)?.map_or(url, |directory| absolute(directory).to_string_lossy().into_owned()))

@@ -72,10 +72,10 @@ pub fn install(
     if let Some(dir) = dirs.iter().find(|dir| layout.to_server_path(dir).is_none()) {
         let volume = quote::for_display(format!("{0}:{0}", dir.display()));
         return Err(Failure::usage(format!(
-            "the server's container does not have the repository {}",
+            "the server's container cannot access the repository {}",
             escape::path(dir)
         ))
-        .hint(format!("make the container anew with the volume {volume}")));
+        .hint(format!("recreate the container with the volume {volume}")));
     }
     let write = |name: &str, contents: &[u8]| home.write(name, contents, false).map_err(failed);
     let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
@@ -98,7 +98,7 @@ pub fn install(
     let AccountIds { uid, gid } = home.owner;
     let is_other = uid != process::own_ids().0 && !dirs.is_empty();
     let share = sharing_command(gid, &dirs);
-    let hint = if is_other { format!("write the repository: {share}") } else { "reach the store".to_owned() };
+    let hint = if is_other { format!("write to the repository: {share}") } else { "reach the store".to_owned() };
     let hint =
         format!("nothing was changed; the server's account must be able to run this program, and to {hint}");
     home.test_staged().map_err(|error| failed(error).context("the server could not archive").hint(&hint))?;
@@ -108,7 +108,7 @@ pub fn install(
     };
     match dirs.iter().find(|dir| !is_shared(dir)) {
         Some(dir) => {
-            Err(Failure::usage(format!("new files in {} would not get its group", escape::path(dir)))
+            Err(Failure::usage(format!("new files in {} would not inherit its group", escape::path(dir)))
                 .hint(hint))
         }
         None => home.install().map_err(failed),
@@ -121,7 +121,7 @@ pub(crate) fn sharing_command(gid: u32, dirs: &[PathBuf]) -> String {
     format!("chgrp -R {gid} {words} && chmod -R g+rwX {words} && find {words} -type d -exec chmod g+s {{}} +")
 }
 
-/// The key that the server has, or that a failed attempt has made, if its WAL counts for the backups of `host`.
+/// The server's existing key, or one left by a failed attempt, if WAL archived with it counts for the backups of `host`.
 fn usable_key(
     home: &ArchiverInstaller<'_>,
     repository: &Repository,
@@ -143,7 +143,7 @@ pub(super) fn exec_line(program: &Path) -> Result<String, Failure> {
     Ok(format!("exec {}", quote::for_script(program.to_str().ok_or_else(not_text)?)))
 }
 
-/// Like `call`, for a container: copies `program` into the data directory, with all that it takes to run in any image.
+/// Like `exec_line`, for a container: copies `program` into the data directory, with all it needs to run in any image.
 fn bundle_program(home: &ArchiverInstaller<'_>, program: &Path) -> Result<String, Failure> {
     let copy = |name: &str, from: &Path| {
         let file = File::open(from).map_err(|error| SysError::at("read", from, error))?;
@@ -172,7 +172,7 @@ fn bundle_program(home: &ArchiverInstaller<'_>, program: &Path) -> Result<String
     Ok(format!("{text}exec {loader}\"$own\"/{PROGRAM}"))
 }
 
-/// The job's own key, unless that can read data: then a new one of a writer.
+/// Returns the job's own key, or a new writer's key if the job's key can read data.
 fn writer_key(repository: &Repository, host: &str, context: &Context) -> Result<SlotContents, Failure> {
     let keyring = repository.keyring();
     match keyring.role() {
@@ -180,7 +180,7 @@ fn writer_key(repository: &Repository, host: &str, context: &Context) -> Result<
         Role::Maintainer => {
             let text = "a maintainer's key can delete backups, so the database server must not have it";
             Err(Failure::new(ErrorKind::Key, text)
-                .hint("run this with a writer's key, or a restorer's, which makes one"))
+                .hint("run this with a writer's key, or with a restorer's key, which creates a writer's key"))
         }
         Role::Restorer => {
             let created = context.clock.now();
@@ -192,8 +192,8 @@ fn writer_key(repository: &Repository, host: &str, context: &Context) -> Result<
     }
 }
 
-/// The access keys of the buckets, in the format of AWS. Keys that expire are left out: the server finds
-/// those as this program does.
+/// The buckets' access keys, in the AWS credentials format. Temporary keys are omitted: the server obtains
+/// those the same way as this program.
 pub(super) fn credentials(
     repository: &Repository,
     choice: &RepositoryChoice,
@@ -261,7 +261,7 @@ pub fn open_with_raw_key(
     let text = read_bounded(file, limits::SLOT_MAX_BYTES).map(Zeroizing::new);
     let text = text.map_err(|error| Failure::of(ErrorKind::Key, &error).hint(hint))?;
     let contents = SlotContents::decode(&text)
-        .map_err(|_| Failure::new(ErrorKind::Key, format!("{name} is no key for archiving")).hint(hint))?;
+        .map_err(|_| Failure::new(ErrorKind::Key, format!("{name} is not a WAL archiving key")).hint(hint))?;
     let client = opening::store(context, choice, ExpectedContents::Repository)?;
     let config = match configured {
         ConfigOrigin::Store => load_config(&client)?,

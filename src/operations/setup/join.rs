@@ -83,7 +83,7 @@ pub(crate) fn check_invitation(
         .map_err(|failure| {
             failure.hint("if this host reaches the repository by another address, add --repo URL")
         })?;
-    config.fingerprint().check_pinned(&invitation.fingerprint, "the file for joining")?;
+    config.fingerprint().check_pinned(&invitation.fingerprint, "the join file")?;
     let credentials = match invitation.identity() {
         Some(identity) => {
             let text = identity.to_secret_text();
@@ -94,9 +94,9 @@ pub(crate) fn check_invitation(
         None if key.path().exists() => Credentials::of(&choice)?,
         None => {
             return Err(Failure::usage(
-                "the file for joining has no key: it was made for one that this host has",
+                "the join file contains no key: it was created for a key that this host already has",
             )
-            .hint("name that key with --identity FILE"));
+            .hint("specify that key with --identity FILE"));
         }
     };
     let (pinned, paths) = (Some(invitation.fingerprint.as_str()), context.local_paths()?);
@@ -133,8 +133,8 @@ pub(crate) fn rejoin(
     });
     let Some((name, _)) = joined.filter(|_| settings.defaults.host.as_ref() == Some(&invitation.host)) else {
         let text =
-            format!("{} already exists, and was not made by joining with this file", escape::path(path));
-        return Err(Failure::usage(text).hint("move it away, or name another place with --config"));
+            format!("{} already exists, and was not created by joining with this file", escape::path(path));
+        return Err(Failure::usage(text).hint("move it away, or specify another path with --config"));
     };
     let step = write_key(invitation, path);
     if step.is_some() {

@@ -59,8 +59,8 @@ pub(crate) fn missing_steps(new: &[&String], context: &Context) -> Result<Vec<Se
     }
     let step = |(key, names): (LocalKeyFile, Vec<String>)| {
         let action = match key {
-            LocalKeyFile::Identity(_) => "make a new key with all rights for",
-            LocalKeyFile::Passphrase(_) => "keep the passphrase of",
+            LocalKeyFile::Identity(_) => "create a new key with all rights for",
+            LocalKeyFile::Passphrase(_) => "save the passphrase of",
         };
         let what = format!("{action} {} in {}", names.join(", "), escape::path(key.path()));
         SetupStep { description: what, action: SetupAction::AddKey(key, names) }

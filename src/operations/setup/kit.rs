@@ -59,7 +59,7 @@ pub(crate) fn missing_step(
     }
     if let Some(path) = request.kit.as_ref().filter(|path| is_in_source(&absolute(path), answers, context)) {
         context.output.warning(&format!(
-            "{} is inside a source: move the kit away, or it is backed up",
+            "{} is inside a source: move the kit away, or it will be backed up",
             escape::path(path)
         ));
     }
@@ -75,12 +75,12 @@ pub(crate) fn missing_step(
             ReportedUncovered::read(context).is_some() || context.state_dir()?.join(RECOVERED).exists();
         let is_repeated = will_change || answers.is_none() && last.is_none() && was_set_up;
         if is_repeated && request.yes && !has_new && request.kit.is_none() {
-            context.output.note("there is no kit here to renew; `lifeboat kit create` makes a new one");
+            context.output.note("there is no kit here to renew; `lifeboat kit create` creates a new one");
             return Ok(None);
         }
         arguments.extend(["--new-passphrase-file", "/dev/stdin"].map(Into::into));
     }
-    let what = "make the kit for recovering on a new machine".into();
+    let what = "create the kit for recovering on a new machine".into();
     Ok(Some(SetupStep { description: what, action: SetupAction::Kit(arguments) }))
 }
 
@@ -105,7 +105,7 @@ fn fallback_dir(context: &Context) -> Result<PathBuf, Failure> {
     Ok(context.state_dir()?.join("take-away"))
 }
 
-/// Makes that directory, if the given command writes there, and excludes it from every backup.
+/// Creates the fallback directory, if the given command writes there, and excludes it from every backup.
 pub(crate) fn prepare_output_dir(arguments: &[OsString], context: &Context) -> Result<(), Failure> {
     let fallback = fallback_dir(context)?;
     if arguments.iter().any(|word| Path::new(word).starts_with(&fallback)) {

@@ -1,4 +1,4 @@
-//! From an empty machine to scheduled backups.
+//! Sets up scheduled backups on a new machine.
 //!
 //! The missing steps are found first and shown as a list, which is then worked through. Each command runs as
 //! a separate process, with the displayed arguments and only the configuration, as the timers will run it.
@@ -84,7 +84,7 @@ pub struct SetupOutcome {
     pub configuration: PathBuf,
     /// The steps that were missing.
     pub done: Vec<String>,
-    /// False if a step has reported something that it left out.
+    /// False if a step has reported that it skipped something.
     pub is_complete: bool,
 }
 
@@ -183,7 +183,7 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
         }
         answers.iter().filter_map(SetupAnswers::schedule_summary).for_each(|text| context.output.note(&text));
         if restic.is_some() && is_whole {
-            context.output.note("restic is unchanged: end its timer, and keep its repository until `lifeboat check --read-data` has \
+            context.output.note("restic is unchanged: disable its timer, and keep its repository until `lifeboat check --read-data` has \
                  passed.");
         }
     } else {
@@ -200,7 +200,7 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
     }
     if request.schedule.as_deref() == Some(NEVER) {
         context.output.note(if schedule::has_any(&configured()) {
-            "The schedule that was installed earlier is still there; `lifeboat schedule remove` ends it."
+            "The schedule that was installed earlier is still in place; `lifeboat schedule remove` removes it."
         } else {
             "No schedule was installed, as you asked."
         });
@@ -252,7 +252,7 @@ fn context_with_config(path: &Path, context: &Context) -> Context {
     context.with_global_args(GlobalArgs { config, ..context.global.clone() })
 }
 
-/// The new `text` of the configuration at `path`, for people.
+/// Formats the new `text` of the configuration at `path` for display.
 fn format_config(path: &Path, text: &str) -> String {
     let lines: String = text.trim_start().lines().map(|line| format!("    {line}\n")).collect();
     format!("{}:\n\n{lines}", escape::path(path))
@@ -286,12 +286,12 @@ fn confirm(
     let has_rules = !request.excludes.exclude.is_empty() && !request.retention.policy().is_empty();
     if answers.is_some() && request.from_restic.is_some() && !has_rules {
         context.output.note("restic's snapshots do not record --exclude-file, --exclude-caches, --one-file-system or --keep-…: \
-             setup takes the same options.");
+             setup accepts the same options.");
     }
     if request.yes {
         return Ok(true);
     }
-    let typed = context.output.prompt("\nGo ahead? [y/N] ", "--yes goes ahead without asking")?;
+    let typed = context.output.prompt("\nGo ahead? [y/N] ", "pass --yes to continue without confirmation")?;
     Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()))
 }
 
@@ -333,7 +333,7 @@ fn run_steps(
             Err(failure) => {
                 failures.push(failure.context(format!("cannot {}", step.description)));
                 lacks_schedule |= matches!(step.action, SetupAction::Schedule);
-                // The others can do without the import, the schedule, the test message, or one of several jobs. But
+                // Later steps do not depend on the import, the schedule, the test message, or one of several jobs. But
                 // nothing may be scheduled on a machine whose data has yet to be restored.
                 let has_others = context.settings().is_ok_and(|settings| settings.job.len() > 1);
                 let is_needed = match &step.action {

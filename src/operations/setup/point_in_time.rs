@@ -58,7 +58,7 @@ pub(crate) fn enable_archiving(name: &str, context: &Context) -> Result<(), Fail
             let unit = own.and_then(|running| service(running.process)).ok_or_else(|| {
                 Failure::new(
                     ErrorKind::Waiting,
-                    "the server has to be restarted, and no service of systemd runs it",
+                    "the server has to be restarted, but it is not run by a systemd service",
                 )
             })?;
             context.output.note(&format!("\n$ systemctl restart {unit}"));

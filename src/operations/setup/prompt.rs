@@ -24,7 +24,7 @@ impl NotifyTarget {
                 Ok(NotifyTarget::Hook { url: text.into(), kind: "webhook" })
             }
             _ if text.contains('@') => Ok(NotifyTarget::Mail { address: text.into(), server: String::new() }),
-            _ => Err(Failure::usage(format!("{text} is neither a mail address nor a URL nor `nobody`"))),
+            _ => Err(Failure::usage(format!("{text} is not an email address, a URL or `nobody`"))),
         }
     }
 }
@@ -36,26 +36,26 @@ pub(crate) struct SetupPrompter<'a> {
 }
 
 impl SetupPrompter<'_> {
-    /// The type of channel for `url`. A wrong guess does harm: a heartbeat service takes any request for a success.
+    /// The type of channel for `url`. A wrong guess does harm: a heartbeat service treats any request as a success.
     pub(crate) fn hook_type(&self, url: &str, given: Option<&str>) -> Result<&'static str, Failure> {
         let given = given.or(channel_type(url));
         if given.is_none() && url.contains("/api/push/") {
             return Err(Failure::usage(
-                "that is a push address of Uptime Kuma, which would take an alarm for a success",
+                "that is an Uptime Kuma push URL, which would treat an alarm as a success",
             )
-            .hint("give a mail address, a webhook, or the ping address of Healthchecks"));
+            .hint("specify an email address, a webhook, or a Healthchecks ping URL"));
         }
         let (guess, all) = (if is_ping_url(url) { "healthchecks" } else { "webhook" }, HOOK_TYPES.join(", "));
         if given.is_none() && self.uses_defaults {
             self.context.output.warning(match guess {
-"webhook" => "the address of --notify is assumed to be a webhook, which gets alarms as JSON. A heartbeat service \
-                     would count those as successes; --notify-as names the kind",
-_ => "the address of --notify is assumed to be a ping address of Healthchecks; --notify-as names the kind",
+"webhook" => "the --notify URL is assumed to be a webhook, which receives alarms as JSON. A heartbeat service \
+                     would count those as successes; --notify-as sets the type",
+_ => "the --notify URL is assumed to be a Healthchecks ping URL; --notify-as sets the type",
 });
         }
         self.ask(given, &format!("What kind of address is that: {all}"), guess, |typed| {
             let known = HOOK_TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(typed));
-            known.ok_or_else(|| Failure::usage(format!("{typed} is none of {all}")))
+            known.ok_or_else(|| Failure::usage(format!("{typed} is not one of {all}")))
         })
     }
 

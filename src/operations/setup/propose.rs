@@ -1,6 +1,6 @@
 //! Proposes jobs for the projects and database servers of the inventory, and shows what is covered then.
 //!
-//! Without questions, only what lies in the sources is proposed: somebody who names a folder does not expect a project
+//! Without prompts, only data inside the sources is proposed: somebody who names a folder does not expect a project
 //! elsewhere to be paused. The rest is shown as not covered.
 
 use std::collections::BTreeSet;
@@ -44,7 +44,7 @@ pub(crate) struct JobProposal {
 pub(crate) struct JobProposer<'a> {
     pub request: &'a SetupOptions,
     pub inventory: &'a Inventory,
-    /// The jobs that there are.
+    /// The existing jobs.
     pub jobs: &'a JobScopes,
     /// The names of the databases that the job `FILES_JOB` has; `None` if there is no such job.
     pub databases: Option<Vec<String>>,
@@ -71,7 +71,7 @@ impl JobProposer<'_> {
             if self.can_save(record)
                 && self.should_include(
                     data_source,
-                    &format!("Back up the {}, and pause it for a moment each time", data_source.title()),
+                    &format!("Back up the {}, and pause it briefly during each backup", data_source.title()),
                 )?
             {
                 let name = self.name_for(record, &proposal);
@@ -161,7 +161,7 @@ impl JobProposer<'_> {
             one_file_system: false,
             ..rules::checked(&self.request.excludes, self.context)?
         };
-        // A share has backups of its own, and may be far larger than this machine.
+        // A network share has backups of its own, and may be far larger than this machine.
         let is_remote = |path: &&PathBuf| {
             let mounts = self.inventory.storage.mounts.iter().filter(|mount| path.starts_with(&mount.target));
             mounts.max_by_key(|mount| mount.target.len()).map(CapturedMount::class)
@@ -173,7 +173,7 @@ impl JobProposer<'_> {
         for path in shared.filter(is_remote) {
             self.context
                 .output
-                .warning(&format!("{name} leaves out {}, which is on a share", path.display()));
+                .warning(&format!("{name} excludes {}, which is on a network share", path.display()));
             excludes.exclude.push(literal_pattern(path));
         }
         let rules = rules::exclude_lines(&excludes);
@@ -197,7 +197,7 @@ impl JobProposer<'_> {
         Ok(text)
     }
 
-    /// The `point_in_time` of `running`, if it is to have one. That takes a restart, so `--yes` does not choose it.
+    /// The `point_in_time` of `running`, if it is to have one. That requires a restart, so `--yes` does not choose it.
     fn window_for(&self, data_source: &DataSource, running: &RunningServer) -> Result<Option<&str>, Failure> {
         if !has_wal(running) || running.server.container.is_some() {
             return Ok(None);
@@ -207,7 +207,7 @@ impl JobProposer<'_> {
             return Ok(self.request.point_in_time.as_deref());
         }
         let why = format!(
-            "{} holds {}, which is slow to dump and to load",
+            "{} contains {}, which is slow to dump and to load",
             data_source.title(),
             format::size(bytes)
         );
@@ -221,7 +221,7 @@ impl JobProposer<'_> {
         let typed = self
             .context
             .output
-            .prompt(&format!("{why}. Save {how}? That restarts it once. [y/N] "), "--yes answers this")?;
+            .prompt(&format!("{why}. Save {how}? This restarts the server once. [y/N] "), "--yes answers this")?;
         Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()).then_some(DEFAULT_WINDOW))
     }
 
@@ -234,7 +234,7 @@ impl JobProposer<'_> {
         let (what, output) = (format!("the database server {}", data_source.title()), &self.context.output);
         let Some(running) = with_working_user(running) else {
             output.warning(&format!(
-                "{what} does not answer without a password, so it is not dumped; add it by hand: `lifeboat man databases`"
+                "{what} requires a password or does not respond, so it is not dumped; add it manually: `lifeboat man databases`"
             ));
             return Ok(None);
         };
@@ -267,7 +267,7 @@ fn with_working_user(running: &RunningServer) -> Option<RunningServer> {
     running.find_user().then_some(running)
 }
 
-/// A name for a database of `engine` that is none of `names`. It is added to them.
+/// Returns a name for a database of `engine` that is not in `names`, and adds it to `names`.
 fn unique_name(engine: &str, names: &mut Vec<String>) -> String {
     let mut free = [engine.to_owned()].into_iter().chain((2..).map(|number| format!("{engine}-{number}")));
     let name = free.find(|name| !names.contains(name)).unwrap_or_default();

@@ -54,7 +54,7 @@ pub(crate) fn expect_restored(name: &str, context: &Context) -> Result<(), Failu
             let text = format!("{source} lacks most of the files in the last backup of {host}");
             return Err(Failure::new(ErrorKind::Failed, text).hint(format!(
                 "restore the data first: lifeboat rescue {host} --target /\n\
-                 or, if the files are gone on purpose: lifeboat backup {name}"
+                 or, if the files were deleted on purpose: lifeboat backup {name}"
             )));
         }
     }

@@ -25,9 +25,9 @@ use crate::setup::action::{SetupAction, SetupStep};
 pub(crate) const UNFINISHED: &str = "unfinished-import";
 /// Paths that restic has not saved for this long, while it saved others, count as abandoned. Monthly jobs still count.
 const ABANDONED_AFTER_SECONDS: i64 = 35 * 86_400;
-/// The most paths that one warning names.
+/// Maximum number of paths listed in one warning.
 const LISTED_MAX: usize = 10;
-const NAME_SOURCES_HINT: &str = "name what to back up, as in `lifeboat setup /etc /home --from-restic …`";
+const NAME_SOURCES_HINT: &str = "specify what to back up, as in `lifeboat setup /etc /home --from-restic …`";
 
 pub(crate) struct ResticMigration {
     url: String,
@@ -56,7 +56,7 @@ impl ResticMigration {
         };
         let open = || {
             let (url, locked) = import::find(&given, context)?;
-            let hint = "give restic's password in RESTIC_PASSWORD, or with --restic-password-file";
+            let hint = "pass restic's password in RESTIC_PASSWORD, or with --restic-password-file";
             let password = import::password(&given, context).map_err(|failure| failure.hint(hint))?;
             let listing = ResticSnapshots::read(&locked.open(&password)?)?;
             let url = directory_of(&url)
@@ -66,7 +66,7 @@ impl ResticMigration {
         open().map_err(|failure: Failure| match request.from_restic {
             Some(_) => failure,
             None => failure
-                .add_hint(&format!("to give up the unfinished import, delete {}", escape::path(&marker))),
+                .add_hint(&format!("to abandon the unfinished import, delete {}", escape::path(&marker))),
         })
     }
 
@@ -87,7 +87,7 @@ impl ResticMigration {
     pub(crate) fn step(&self) -> SetupStep {
         let count = format::counted(self.listing.snapshots.len() as u64, "snapshot", "snapshots");
         SetupStep {
-            description: format!("import {count} of restic"),
+            description: format!("import {count} from restic"),
             action: SetupAction::Import(self.url.clone(), self.password.clone()),
         }
     }
@@ -101,7 +101,7 @@ impl ResticMigration {
         };
         let here = own_host(context)?;
         if let Some(other) = own.last().filter(|one| one.host != here) {
-            context.output.note(&format!("restic's host {} is taken to be this machine", other.host));
+            context.output.note(&format!("restic's host {} is assumed to be this machine", other.host));
         }
         let (recent, old) = last_of_each(&own);
         let mut selection =
@@ -114,7 +114,7 @@ impl ResticMigration {
         let is_covered = |path: &PathBuf| selection.sources.iter().any(|source| path.starts_with(source));
         for path in paths(&old).iter().filter(|path| path.exists() && !is_covered(path)) {
             let path = escape::path(path);
-            context.output.warning(&format!("{path} is left out: restic stopped saving it over a month ago"));
+            context.output.warning(&format!("skipping {path}: restic stopped saving it over a month ago"));
         }
         for (host, snapshots) in self.successors(&own) {
             let others = Vec::from_iter(
@@ -122,7 +122,7 @@ impl ResticMigration {
             );
             if !others.is_empty() {
                 context.output.warning(&format!(
-                    "{} is left out: restic saves it for {host}, which is taken to be another machine",
+                    "skipping {}: restic saves it for {host}, which is assumed to be another machine",
                     format_paths(&others)
                 ));
             }
@@ -188,7 +188,7 @@ impl ResticMigration {
 /// The last snapshot of each set of paths: the recent ones, and the abandoned ones.
 fn last_of_each<'a>(own: &[&'a ResticSnapshot]) -> (Vec<&'a ResticSnapshot>, Vec<&'a ResticSnapshot>) {
     let newest = own.last().map_or(0, |one| one.time.seconds);
-    // Jobs with the same paths may differ in what they leave out.
+    // Jobs with the same paths may differ in their excludes.
     let series = BTreeMap::from_iter(own.iter().map(|one| ((&one.paths, &one.excludes), *one)));
     series.into_values().partition(|one| newest - one.time.seconds < ABANDONED_AFTER_SECONDS)
 }
@@ -206,8 +206,9 @@ fn warn_of_expanded_globs(sources: &[PathBuf], context: &Context) {
     });
     let shared = Vec::from_iter(BTreeSet::from_iter(shared));
     if !shared.is_empty() {
-        context.output.warning(&format!("the sources in {} are a fixed list, and nothing new beside them will be backed up; if restic got \
-             them from a wildcard or --files-from, make the directory above them the source", format_paths(&shared)));
+        context.output.warning(&format!("the sources in {} are a fixed list, and new paths next to them will not be backed up; \
+            if restic got \
+             them from a wildcard or --files-from, make their parent directory the source", format_paths(&shared)));
     }
 }
 
@@ -224,8 +225,8 @@ fn paths(snapshots: &[&ResticSnapshot]) -> BTreeSet<PathBuf> {
     snapshots.iter().flat_map(|one| &one.paths).map(PathBuf::from).collect()
 }
 
-/// The patterns that all `snapshots` have. One job takes the place of several, and must leave out nothing that any
-/// of them saves; so every exception stays.
+/// The patterns common to all `snapshots`. One job replaces several, and must not exclude anything that any of them
+/// backs up, so every negated pattern is kept.
 fn common_excludes(snapshots: &[&ResticSnapshot], context: &Context) -> Vec<String> {
     let (mut kept, mut dropped) = (Vec::new(), BTreeSet::new());
     for (at, one) in snapshots.iter().enumerate() {
@@ -241,7 +242,7 @@ fn common_excludes(snapshots: &[&ResticSnapshot], context: &Context) -> Vec<Stri
     }
     for pattern in dropped {
         context.output.warning(&format!(
-            "restic's exclude {pattern} is not taken over: it could leave out files that restic saves; \
+            "restic's exclude {pattern} was not imported: it could exclude files that restic saves; \
              --exclude adds it"
         ));
     }

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 const ITEMS_IN_A_LINE: usize = 6;
 const DEFAULT_RETENTION: &str = "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n";
 
-/// Quotes a string for TOML, which accepts JSON's escapes, and needs one more.
+/// Quotes a string for TOML, which accepts JSON's escapes, and needs one more character escaped.
 pub(crate) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }
@@ -56,7 +56,7 @@ pub(crate) fn exclude_lines(given: &ExcludeArgs) -> String {
     assignments(keys).map(|line| line + "\n").collect()
 }
 
-/// Whether `job` leaves out all that `given` does.
+/// Whether `job` excludes everything that `given` does.
 pub(crate) fn has_excludes(job: &JobSettings, given: &ExcludeArgs) -> bool {
     let lists = [
         (job.exclude.clone(), given.exclude.clone()),
@@ -82,7 +82,7 @@ pub(crate) fn retention_line(given: &RetentionSettings) -> Result<String, Failur
     let policy = given.policy();
     if policy.is_empty() {
         return Err(
-            Failure::usage("this retention policy keeps nothing").hint("give a rule such as --keep-daily 14")
+            Failure::usage("this retention policy keeps nothing").hint("pass a rule such as --keep-daily 14")
         );
     }
     let keep = |keep: Option<KeepRule>| match keep {

@@ -1,4 +1,4 @@
-//! Gives a new standby a `restore_command`, so that it catches up from the repository when its primary has moved on.
+//! Gives a new standby a `restore_command`, so that it catches up from the repository when its primary no longer has the WAL.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write as _};
@@ -21,7 +21,7 @@ use engine::text::escape;
 
 use crate::setup::archiver;
 
-/// It holds a restorer's key, so it has a name that the base backups of every program leave out.
+/// The directory contains a restorer's key, so its name is one that every base backup tool excludes.
 const DIRECTORY: &str = "pgsql_tmp.lifeboat-standby";
 /// On status 1, a standby falls back to streaming from its primary. Other failure statuses could shut it down.
 const ON_FAILURE: &str = "|| exit 1";

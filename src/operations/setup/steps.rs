@@ -90,7 +90,7 @@ pub(crate) fn missing_steps(
                 ErrorKind::Key,
                 "a kit needs a restorer's key, and this machine has none",
             )
-            .hint("leave out --kit, and make the kit on the machine that maintains the repository"));
+            .hint("omit --kit, and create the kit on the machine that maintains the repository"));
         }
         (kit, compares) = (None, false);
     }
@@ -131,7 +131,7 @@ pub(crate) fn missing_steps(
             settings.job.get(&job).is_some_and(|job| job.database.iter().any(point_in_time::needs_archiving));
         if may_restart && has_wal || job == FILES_JOB && proposal.is_some_and(|proposal| proposal.archives) {
             add(
-                "make PostgreSQL archive its WAL, and restart it for that if need be".into(),
+                "enable WAL archiving in PostgreSQL, and restart it if necessary".into(),
                 SetupAction::EnableArchiving(job.clone()),
             );
         }
@@ -190,15 +190,15 @@ fn steps_for_configured(
         let text = format!("the repository {name} of the recovered machine is not at {url}");
         let failure = Failure::new(ErrorKind::NoRepository, text).hint(format!(
             "mount its disk, or correct its `url` in {path}\n\
-             or, to start again with an empty one: lifeboat init --repo {url}"
+             or, to start over with an empty repository: lifeboat init --repo {url}"
         ));
         return if is_used { Err(failure) } else { Ok(Vec::new()) };
     }
     let identity = repository.identity_file.first().cloned().map(LocalKeyFile::Identity);
     let key = identity.or_else(|| repository.passphrase_file.clone().map(LocalKeyFile::Passphrase));
     if key.is_none() && repository.passphrase_command.is_none() {
-        return Err(Failure::usage(format!("[repository.{name}] names no key")).hint(
-            "add `identity_file = \"/etc/lifeboat/lifeboat.key\"` there: `lifeboat setup` makes that file",
+        return Err(Failure::usage(format!("[repository.{name}] specifies no key")).hint(
+            "add `identity_file = \"/etc/lifeboat/lifeboat.key\"` there: `lifeboat setup` creates that file",
         ));
     }
     repository_steps(name, key.as_ref(), context)
@@ -228,15 +228,15 @@ fn repository_steps(
         }
         let text = format!("there is already a repository at {}, and no key for it", escape::text(url));
         return Err(Failure::usage(text)
-            .hint("give its passphrase with --passphrase-file FILE, or its key with --identity FILE"));
+            .hint("pass its passphrase with --passphrase-file FILE, or its key with --identity FILE"));
     }
     let new_key = no_key.map(|path| SetupStep {
-        description: format!("make a key in {}", escape::path(path)),
+        description: format!("create a key in {}", escape::path(path)),
         action: SetupAction::CreateKey(path.clone()),
     });
     let place = context.settings()?.repository.get(url).map_or(url, |named| &named.url);
     let new_repository = (!has_repository).then(|| SetupStep {
-        description: format!("make a repository at {place}"),
+        description: format!("create a repository at {place}"),
         action: SetupAction::InitRepository(url.to_owned(), key.cloned()),
     });
     Ok(new_key.into_iter().chain(new_repository).collect())
@@ -292,7 +292,7 @@ impl SetupStep {
             SetupAction::Import(url, password) => {
                 let marker = write_marker(restic::UNFINISHED, url, context)?;
                 let mut arguments: Vec<OsString> = ["import", "restic", url].map(Into::into).to_vec();
-                // A file cannot hold blanks at the ends; such a password is in a variable, or is asked for again.
+                // A file cannot preserve surrounding whitespace; such a password comes from a variable or another prompt.
                 if !password.is_empty() && password.trim_ascii() == &password[..] {
                     arguments.push("--password-file=/dev/stdin".into());
                 }
@@ -312,7 +312,7 @@ impl SetupStep {
             SetupAction::Schedule => {
                 write_marker(UNTESTED_SCHEDULE, "", context)?;
                 let installed = run_quietly(&["schedule", "install"], context);
-                return installed.map_err(|failure| failure.hint("`--schedule never` leaves this step out"));
+                return installed.map_err(|failure| failure.hint("`--schedule never` skips this step"));
             }
             SetupAction::TestNotification => {
                 expect_secrets(context)?;

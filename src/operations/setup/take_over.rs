@@ -27,9 +27,9 @@ use crate::kit;
 use crate::setup::invoke::invocation;
 use crate::setup::rules::quoted;
 
-/// Returns false if `setup` has left something out, and has said so.
+/// Returns false if `setup` skipped something, which it has already reported.
 pub fn take_over(lost: &Snapshot, context: &Context) -> Result<bool, Failure> {
-    // The rescue may have brought back the configuration.
+    // The rescue may have restored the configuration.
     let context = &context.with_global_args(context.global.clone());
     take_name(lost, context)?;
     // Otherwise the lost machine would count as a second one of this name for two weeks, and be overdue.
@@ -39,7 +39,8 @@ pub fn take_over(lost: &Snapshot, context: &Context) -> Result<bool, Failure> {
     let program = installed_program(context)?;
     if context.settings()?.repository.is_empty() {
         return Err(incomplete().hint(
-            "this machine has no configuration: `lifeboat bootstrap URL` fetches one that was published, and `lifeboat setup --repo URL` makes a new one",
+            "this machine has no configuration: `lifeboat bootstrap URL` fetches one that was published, and \
+             `lifeboat setup --repo URL` creates a new one",
         ));
     }
     context.output.note("\n$ lifeboat setup --yes --no-kit");
@@ -55,14 +56,14 @@ pub fn take_over(lost: &Snapshot, context: &Context) -> Result<bool, Failure> {
     match setup.run(ChildInput::Nothing, Some(context.interrupt()?))?.exit {
         ExitReason::Exited(0) => Ok(true),
         ExitReason::Exited(status) if status == i32::from(ErrorKind::Partial.exit_status()) => Ok(false),
-        _ => Err(incomplete().hint("remove the cause, and run `lifeboat setup`")),
+        _ => Err(incomplete().hint("fix the cause, and run `lifeboat setup`")),
     }
 }
 
 fn incomplete() -> Failure {
     Failure::new(
         ErrorKind::Failed,
-        "the data are restored, but the set-up of this machine's backups is not complete",
+        "the data is restored, but backups of this machine are not fully set up",
     )
 }
 
@@ -96,10 +97,10 @@ fn take_name(lost: &Snapshot, context: &Context) -> Result<(), Failure> {
     let text = format!("{}\n[defaults]\nhost = {}\n", config::read(&path)?, quoted(host));
     if config::parse(&text, &path, &context.environment).is_err() {
         return Err(Failure::usage(format!(
-            "the backups of this machine would not go by the name {}",
+            "the backups of this machine would not use the host name {}",
             escape::text(host)
         ))
-        .hint(format!("set `host` of [defaults] in {}, and run `lifeboat setup`", escape::path(&path))));
+        .hint(format!("set `host` under [defaults] in {}, and run `lifeboat setup`", escape::path(&path))));
     }
     Ok(atomic_write(&path, text.as_bytes())?)
 }

@@ -1,4 +1,4 @@
-//! The sources and excludes of the job that saves files: of the whole machine, and what every new job leaves out.
+//! The sources and excludes of the whole-machine job, and the default excludes of every new job.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -32,10 +32,10 @@ const PACKAGE_CACHES: [(&str, &str); 4] = [
 /// Where Docker keeps its volumes, also if it is installed later.
 const DOCKER_VOLUMES: &str = "/var/lib/docker/volumes";
 
-/// The sources of the job, for the repository at `url`; adds what it leaves out to `rules`.
+/// The sources of the job, for the repository at `url`; adds its excludes to `rules`.
 ///
-/// Each local file system is named, and no other is entered: so shares stay out, and a disk that is added later makes
-/// the backup partial until somebody has decided about it.
+/// Each local file system is listed, and no other is entered. So network shares are excluded, and a disk added later
+/// makes the backup partial until the user includes or excludes it.
 pub(crate) fn whole_machine_sources(
     url: &str,
     inventory: &Inventory,
@@ -81,7 +81,7 @@ pub(crate) fn check_root(storage: &StorageLayout) -> Option<CheckRecord> {
     let result = match root_blocker(storage) {
         _ if root.is_some_and(|root| root.device.is_some()) || is_container(Path::new("/")) => return None,
         Some(obstacle) => CheckResult::failed(obstacle.to_string()),
-        None => CheckResult::not_checked("/ is on no disk that lsblk lists"),
+        None => CheckResult::not_checked("/ is not on any disk that lsblk lists"),
     };
     Some(CheckRecord::optional("whether this machine can be rebuilt on empty disks", result))
 }
@@ -136,13 +136,13 @@ impl DiskSelection {
             }
             if coverage == MountCoverage::Unmounted || is_external {
                 let why = if is_external {
-                    "it looks like a disk that is no part of the machine"
+                    "the disk does not appear to be part of the machine"
                 } else {
                     "it is not mounted"
                 };
                 if repository_mount != Some(path) {
                     context.output.warning(&format!(
-                        "{} is left out: {why}; see `exclude` in the configuration",
+                        "{} is excluded: {why}; see `exclude` in the configuration",
                         escape::path(path)
                     ));
                 }
@@ -161,7 +161,7 @@ impl DiskSelection {
     }
 }
 
-/// Adds to `rules` what can be made or downloaded again, as far as it lies in `sources`.
+/// Adds excludes to `rules` for data in `sources` that can be regenerated or downloaded again.
 pub(crate) fn exclude_caches(sources: &[PathBuf], inventory: &Inventory, rules: &mut ExcludeArgs) {
     let is_inside = |path: &Path| sources.iter().any(|source| path.starts_with(source) && path != source);
     let mut exclude = vec![".cache/".to_owned()];

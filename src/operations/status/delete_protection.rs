@@ -41,7 +41,7 @@ pub(crate) fn probe_buckets(
             Err(error) => {
                 remove_if_present(&file)?;
                 context.output.warning(
-                    Failure::from(error).context("what the access key may do has not been tried").message(),
+                    Failure::from(error).context("cannot test the access key's permissions").message(),
                 );
             }
         }
@@ -49,7 +49,7 @@ pub(crate) fn probe_buckets(
     Ok(())
 }
 
-/// With replicas, the weakest store counts. `None` while a server that has not answered could change the result.
+/// With replicas, the weakest store counts. `None` while a server that has not responded could change the result.
 pub(crate) fn evaluate(state: &Path, repository: &Repository) -> Option<DeleteProtection> {
     let servers = repository.client().servers();
     let guards: Vec<Option<DeleteProtection>> =

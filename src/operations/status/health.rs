@@ -59,7 +59,7 @@ pub fn health_report(context: &Context, expects: bool) -> Result<HealthReport, F
     Ok(HealthReport::new(&collect_inputs(context, expects)?))
 }
 
-/// What [`picture`] is computed from.
+/// Collects the inputs of [`health_report`].
 pub fn collect_inputs(context: &Context, expects: bool) -> Result<HealthInputs, Failure> {
     let settings = context.settings()?;
     let state = context.state_dir()?;
@@ -307,7 +307,7 @@ pub fn sync_watched(context: &Context) -> Result<(), Failure> {
     for choice in repositories(context)?.into_iter().filter(is_watched) {
         let title = choice.title();
         let has_others = has_other_hosts(&inputs, &title);
-        // To find a key slot with more rights than a writer's, a host would have to try the slots of all other hosts.
+        // To find a key slot with more permissions than a writer's, a host would have to try the slots of all other hosts.
         let role = if has_others { Role::Maintainer } else { Role::Writer };
         let opened = opening::open_choice(context, &host_report::fail_fast(&choice), role);
         let asked = opened.and_then(|repository| {
@@ -411,7 +411,7 @@ pub fn update_view(
 ) -> Result<(RepositoryView, bool), Failure> {
     let note_logs = |snapshots: &[Snapshot]| {
         if let Err(failure) = wal::update_records(context, (repository, title), Some(snapshots)) {
-            context.output.warning(&format!("the WAL of a database cannot be seen: {}", failure.message()));
+            context.output.warning(&format!("cannot determine the WAL status of a database: {}", failure.message()));
         }
     };
     let ((mut view, has_loss), state) =
@@ -447,7 +447,7 @@ pub fn update_view(
     Ok((view, has_loss))
 }
 
-/// Like [`learn`], but only warns on failure. For use after a change that has already succeeded.
+/// Like [`update_view`], but only warns on failure. For use after a change that has already succeeded.
 pub fn update_view_or_warn(context: &Context, repository: &Repository, title: &str) {
     if let Err(failure) = update_view(context, repository, title) {
         context.output.warning(&format!("`lifeboat status` cannot show this: {}", failure.message()));

@@ -1,6 +1,6 @@
 //! Writes this machine's host report to the repository: its jobs, their objectives, and their failures.
 //!
-//! A report is written only if it differs from the last one, or if that one is gone. It never affects a command's exit
+//! A report is written only if it differs from the last one, or if that one is missing. It never affects a command's exit
 //! status: a host that cannot report is noticed by its missing snapshots.
 
 use std::path::Path;
@@ -108,8 +108,8 @@ pub(crate) fn after_backup(
         && !has_failed
     {
         context.output.warning(&format!(
-            "the objectives of this host have not reached the repository: {}; if a bucket's policy forbids \
-             it, print that again with `lifeboat store policy`",
+            "cannot write this host's objectives to the repository: {}; if a bucket's policy forbids \
+             it, regenerate the policy with `lifeboat store policy`",
             failure.message()
         ));
     }

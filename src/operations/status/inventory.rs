@@ -104,7 +104,7 @@ pub fn newly_uncovered(context: &Context, is_read: bool) -> Option<HealthProblem
             ReportedUncovered { named, ..reported }
                 .write(context)
                 .map_err(|failure| std::io::Error::other(failure.message().to_owned())),
-            "they will be named again",
+            "the uncovered data will be reported again",
         );
     }
     Some(HealthProblem::new("this machine", format!("no job covers {}", lines.join(", ")), command.into()))

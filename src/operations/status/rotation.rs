@@ -39,9 +39,9 @@ pub fn load_saved_keys(context: &Context, choice: &RepositoryChoice) -> Result<D
     let (carried, pinned) = (DiskKeyCache::load(&known), choice.fingerprint.clone().or(known.pinned()?));
     match carried.config().zip(pinned) {
         Some((config, pinned)) if config.fingerprint().check_pinned(&pinned, "").is_ok() => Ok(carried),
-        _ => Err(Failure::new(ErrorKind::NoRepository, format!("this machine has not kept the keys of {}", choice.title()))
+        _ => Err(Failure::new(ErrorKind::NoRepository, format!("this machine has no saved keys for {}", choice.title()))
             .hint("run this once with a disk that has the repository, and then with the new one; if there is none, `lifeboat \
-                   init` makes a new repository")),
+                   init` creates a new repository")),
     }
 }
 

@@ -68,7 +68,7 @@ pub(crate) fn wal_health(context: &Context) -> Result<Vec<WalHealth>, Failure> {
 fn archiver_error(context: &Context, record: &WalStatusRecord) -> Option<String> {
     let (data, job) = (record.directory.as_ref()?, context.settings().ok()?.job.get(&record.health.job)?);
     if system_of(data).ok()? != record.bases.last()?.system {
-        return Some("the data directory holds another cluster than the last backup; make a new one".into());
+        return Some("the data directory contains a different cluster from the last backup; run a new backup".into());
     }
     if is_turned_off(data) {
         return Some("the server does not archive its WAL with Lifeboat".into());

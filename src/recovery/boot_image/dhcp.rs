@@ -12,7 +12,7 @@ use engine::crypto::derive::random_bytes;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(4);
 const MAGIC_COOKIE: [u8; 4] = [99, 130, 83, 99];
 const OPTIONS_OFFSET: usize = 240;
-/// The options of RFC 2132, and the kinds of message.
+/// The options of RFC 2132, followed by the message types.
 const MASK: u8 = 1;
 const ROUTER: u8 = 3;
 const NAME_SERVERS: u8 = 6;
@@ -25,7 +25,7 @@ const OFFER: u8 = 2;
 const REQUEST: u8 = 3;
 const ACKNOWLEDGE: u8 = 5;
 
-/// A server's options. The address that it gives is added as `REQUESTED_ADDRESS`.
+/// A server's options. The offered address is added as `REQUESTED_ADDRESS`.
 type DhcpOptions = BTreeMap<u8, Vec<u8>>;
 
 /// The lease for the interface `mac`, as `ADDRESS/PREFIX,GATEWAY,MTU,NAME-SERVERS`.

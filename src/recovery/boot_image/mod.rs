@@ -22,7 +22,7 @@ use machine::programs::{PATH, find_program};
 use crate::boot_image::overlay::InitrdOverlay;
 use crate::plan::packages::install_command;
 
-/// Where a machine keeps the system of its bootable kit. Backups include it, so any machine can drill with it.
+/// Where a machine keeps the rescue system for its bootable kit. Backups include it, so any machine can drill with it.
 pub const RESCUE_SYSTEM_DIR: &str = "/var/lib/lifeboat-rescue";
 pub const KERNEL: &str = "kernel";
 pub const INITRD: &str = "initrd";
@@ -32,11 +32,11 @@ const INSTALLERS: [&str; 2] = ["/usr/lib/dracut/dracut-install", "/usr/share/ini
 
 #[derive(Debug, thiserror::Error)]
 pub enum BootImageError {
-    #[error("this machine cannot make a rescue system: {0}")]
+    #[error("this machine cannot build a rescue system: {0}")]
     Unsupported(&'static str),
     #[error("the rescue system needs {}; run: {}", .0.join(", "), install_command(.0).unwrap_or_default())]
     MissingPrograms(Vec<String>),
-    #[error("cannot make the rescue system: {0}")]
+    #[error("cannot build the rescue system: {0}")]
     Failed(String),
     #[error("interrupted")]
     Interrupted,
@@ -62,10 +62,10 @@ pub struct RescueSystemBuilder {
 }
 
 impl RescueSystemBuilder {
-    /// Takes the running kernel, or the newest if an upgrade has removed that. Fails unless `programs` are installed.
+    /// Uses the running kernel, or the newest one if an upgrade removed it. Fails unless `programs` are installed.
     pub fn find(programs: &[String]) -> Result<Self, BootImageError> {
         if !cfg!(target_arch = "x86_64") || !process::is_root() {
-            return Err(BootImageError::Unsupported("that needs root, and an x86-64 processor"));
+            return Err(BootImageError::Unsupported("building one requires root and an x86-64 processor"));
         }
         let running = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         let installed =
@@ -106,7 +106,8 @@ impl RescueSystemBuilder {
     }
 }
 
-/// Makes `image` of the system in `place`, with `overlay`. Returns a sentence for each kind of firmware that cannot start it.
+/// Writes the boot image `image` from the rescue system in `place` and `overlay`. Returns a warning for each kind of
+/// firmware that cannot boot it.
 pub fn write_image(
     place: &Path,
     overlay: &InitrdOverlay,
@@ -130,6 +131,6 @@ fn run(script: Invocation, place: &Path, interrupt: &Interrupt) -> Result<String
     match script.run(ChildInput::Nothing, Some(interrupt))? {
         _ if interrupt.is_set() => Err(BootImageError::Interrupted),
         finished if finished.is_success() => Ok(finished.text()),
-        finished => Err(BootImageError::Failed(format!("its script {}", finished.describe()))),
+        finished => Err(BootImageError::Failed(format!("the build script {}", finished.describe()))),
     }
 }

@@ -20,7 +20,7 @@ impl InitrdOverlay {
         self.add(path, 0o040_700, b"");
     }
 
-    /// Only root can read and run it. Its directory must exist.
+    /// Adds a file that only root can read and execute. Its directory must exist.
     pub fn file(&mut self, path: &str, contents: impl AsRef<[u8]>) {
         self.add(path, 0o100_700, contents.as_ref());
     }

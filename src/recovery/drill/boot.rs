@@ -1,7 +1,7 @@
-//! A drill that boots: in QEMU, a rescue system rebuilds the host on empty disks, and the result is started.
+//! A boot drill: in QEMU, a rescue system rebuilds the host on empty disks, and the rebuilt machine is booted.
 //!
 //! The VM's network interfaces are not connected, and it has no disk but its images, so it can reach neither a store
-//! nor a person. `probe` adds a unit to it that reports from inside. Saved disks are started as they are (`disk_images`).
+//! nor a person. `probe` adds a unit to it that reports from inside. Saved disks are booted unmodified (`disk_images`).
 
 mod channel;
 pub mod disk_images;
@@ -43,7 +43,7 @@ use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 #[derive(Clone, Debug, Default)]
 pub struct VmOptions {
     pub memory_bytes: Option<u64>,
-    /// How long the machine may take to come up.
+    /// How long the machine may take to boot.
     pub boot_timeout: Option<Duration>,
     /// If set, the drill uses the snapshots stored by this time instead of the newest.
     pub before: Option<Timestamp>,
@@ -80,7 +80,7 @@ fn passphrases(user: &dyn Operator, original: &OriginalHost<'_>) -> Vec<(String,
     passphrases
 }
 
-/// Rebuilds `original` in the new directory `place`, and starts it. Returns the result of each of its jobs.
+/// Rebuilds `original` in the new directory `place`, and boots it. Returns the result of each of its jobs.
 pub fn run_boot_drill(
     context: &RescueContext<'_>,
     original: &OriginalHost<'_>,
@@ -103,13 +103,14 @@ pub fn run_boot_drill(
         Ok(whose) => (whose, guest_rebuild::rebuild(context, original, &spec, place)?),
         Err(why) => {
             context.monitor.event(MonitorEvent::Warning(&format!(
-                "{}'s own programs run as root here, because it has not run `lifeboat kit create --bootable`; {why}",
+                "programs from the backup of {} run as root on this machine, because that host has not run \
+                 `lifeboat kit create --bootable`; {why}",
                 original.name
             )));
             ("the drilling machine itself", host_rebuild::rebuild(context, original, &spec, place)?)
         }
     };
-    // The guest may have taken a snapshot that was made meanwhile.
+    // The guest may have restored a snapshot that was created after the drill began.
     let own =
         jobs.iter().position(|job| job.uses(original.snapshot.id) || job.name == name_of(original.snapshot));
     let Some(own) = jobs.get_mut(own.unwrap_or(0)) else { return Ok(jobs) };
@@ -119,7 +120,7 @@ pub fn run_boot_drill(
         RebuildOutcome::Built => {
             context.monitor.event(MonitorEvent::Stage("booting"));
             context.operator.note(&format!(
-                "starting {}; its console is {}",
+                "booting {}; console output is in {}",
                 original.name,
                 place.join(qemu::CONSOLE).display()
             ));
@@ -174,9 +175,9 @@ fn hardware(
 fn record_boot(observed: BootObservation, recovery: &mut JobRecovery) {
     recovery.register_check(BOOT);
     if let Some(why) = observed.failure {
-        recovery.report(RecoveryVerdict::Damage, BOOT, "the machine has not come up", why);
+        recovery.report(RecoveryVerdict::Damage, BOOT, "the machine failed to boot", why);
     }
-    recovery.not_compared.push("whatever needs a network: the machine was connected to none".into());
+    recovery.not_compared.push("anything that needs a network: the virtual machine had none".into());
     recovery.machine_seconds += observed.boot.seconds;
     recovery.rto_seconds += observed.boot.seconds;
     recovery.boot = Some(observed.boot);

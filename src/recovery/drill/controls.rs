@@ -1,4 +1,4 @@
-//! The requirements of standards that a drill is evidence for. One is claimed only if the drill has met it.
+//! The compliance controls that a drill can be evidence for. The report claims a control only if the drill has met it.
 
 use crate::record::RecoveryRecord;
 use crate::rescue::record::{JobRecovery, RecoveryVerdict};
@@ -24,13 +24,13 @@ pub(crate) struct ComplianceControl {
 pub(crate) const CONTROLS: [ComplianceControl; 4] = [
     ComplianceControl {
         name: "SOC 2 A1.3",
-        requirement: "recovery procedures are tested, and backups are complete and whole",
+        requirement: "recovery procedures are tested, and backups are complete and intact",
         report_sections: "What was recovered; Not compared; Findings",
         needs: &[ControlCondition::Restored, ControlCondition::NotSampled],
     },
     ComplianceControl {
         name: "ISO 22301 8.5",
-        requirement: "an exercise ends in a report, with recommendations and actions",
+        requirement: "an exercise produces a report with recommendations and actions",
         report_sections: "Who and when; Findings with owner and date",
         needs: &[],
     },
@@ -42,7 +42,7 @@ pub(crate) const CONTROLS: [ComplianceControl; 4] = [
     },
     ComplianceControl {
         name: "DORA Art. 12",
-        requirement: "restoration is tested apart from the source system, against RTO and RPO, with checks of integrity",
+        requirement: "restoration is tested separately from the source system, against RTO and RPO, with integrity checks",
         report_sections: "Times; What was recovered",
         needs: &[
             ControlCondition::Restored,
@@ -83,7 +83,7 @@ impl ControlCondition {
 }
 
 impl ComplianceControl {
-    /// Why `drill` is no evidence for this control; empty if it is.
+    /// Why `drill` does not satisfy this control; empty if it does.
     pub(crate) fn unmet(&self, drill: &RecoveryRecord) -> Vec<String> {
         let all = drill.jobs.len();
         let why = |condition: &ControlCondition| match drill

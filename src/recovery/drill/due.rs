@@ -29,7 +29,7 @@ pub fn due(drill: &RecoveryRecord, recovery: &JobRecovery, now: &DrillConditions
     if matches!(recovery.verdict(), RecoveryVerdict::Damage | RecoveryVerdict::Partial) {
         Some("it did not pass".into())
     } else if now.plan.is_some_and(|plan| plan != recovery.plan) {
-        Some("what is backed up has changed".into())
+        Some("the scope of the backup has changed".into())
     } else if drill.tool != now.tool {
         Some(format!("it ran with lifeboat {}", drill.tool))
     } else if drill.system != now.system {

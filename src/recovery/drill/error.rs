@@ -23,9 +23,9 @@ pub enum DrillError {
     Plan(#[from] PlanError),
     #[error(transparent)]
     Browse(#[from] BrowseError),
-    #[error("cannot read a snapshot's record again")]
+    #[error("cannot reread a snapshot's record")]
     Store(#[source] StoreError),
-    #[error("there is no room for {name}: {}", space.describe())]
+    #[error("not enough space for {name}: {}", space.describe())]
     NoSpace { name: String, space: SpaceRequirement },
     /// A file is not the signed record of a drill.
     #[error("{name} is not valid evidence: {why}")]

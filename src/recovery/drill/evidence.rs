@@ -174,7 +174,7 @@ pub fn read(bytes: &[u8], name: &str) -> Result<VerifiedDrill, DrillError> {
         certificate.public_key.verify_envelope(PAYLOAD_TYPE, &payload, &signature).is_ok()
     });
     if !is_signed {
-        return Err(forged("its signature is not valid: it was altered"));
+        return Err(forged("its signature is not valid: the file was altered"));
     }
     Ok(VerifiedDrill { drill, signer: certificate, fingerprint: signer.repository.fingerprint() })
 }

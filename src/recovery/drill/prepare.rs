@@ -63,7 +63,7 @@ pub fn of_snapshot(
         snapshot.attachments.iter().filter(|one| ![KIND_DATABASE, KIND_PROJECT].contains(&one.kind.as_str()))
     {
         let name = if one.name == one.kind { "state" } else { &one.name };
-        let what = format!("{} {name}: it is kept for a rebuild, and was not applied", one.kind);
+        let what = format!("{} {name}: stored for a rebuild, not applied by this drill", one.kind);
         recovery.not_compared.push(what);
     }
     let mut file = PlanFile::new("drill", TargetKind::Sandbox, Some(sandbox_dir(context, number)?));
@@ -78,14 +78,14 @@ pub fn of_snapshot(
         if process::is_root() {
             file.component.insert(name, load);
         } else {
-            recovery.skip_dump(&dump.name, "loading it here needs root", FindingCause::Other);
+            recovery.skip_dump(&dump.name, "loading the dump requires root", FindingCause::Other);
         }
     }
     let mut databases = None;
     if sample.is_some() {
         for one in snapshot.attachments.iter().filter(|one| one.kind == KIND_PROJECT) {
             recovery
-                .skip(format!("the project {} and its databases", one.name), "a sample starts no service");
+                .skip(format!("the project {} and its databases", one.name), "a sampled drill does not start services");
         }
     } else if let Some(record) = rescue::project::read(context, snapshot, &mut recovery)? {
         databases = Some(project::add(context, &mut file, &record, snapshot, &mut recovery));
@@ -128,7 +128,7 @@ pub fn of_plan(
     if file.target.kind != TargetKind::Sandbox {
         let name = &file.name;
         return Err(DrillError::Infeasible(format!(
-            "the plan {name} changes a real system: a drill needs the target `sandbox`"
+            "the plan {name} changes a real system: a drill requires the target `sandbox`"
         )));
     }
     file.component.values_mut().for_each(|component| component.sample = context.sample);

@@ -1,4 +1,4 @@
-//! Starts a copy of a compose project on the files that a drill has restored, by the steps of a rescue.
+//! Starts a copy of a compose project on the files that a drill has restored, using the same steps as a rescue.
 //!
 //! Compose gets a file of our own (`isolated`), under another name. The dumps are loaded into the copy's own servers,
 //! which have the settings and extensions of the original. If the files are a point-in-time copy, the services start on
@@ -37,7 +37,7 @@ const HIDDEN_DUMPS_DIR: &str = "/.lifeboat-dumps/";
 const EXAMINE_INSIDE: &str = include_str!("project/examine.sh");
 const EXAMINE_OUTSIDE: &str = include_str!("project/examine_outside.sh");
 
-/// Adds the start of `record`, the project of `snapshot`, to the drill's `file`. Returns the checks for its databases.
+/// Adds the steps that start the project `record` of `snapshot` to the drill's `file`. Returns its database checks.
 pub(crate) fn add(
     context: &RescueContext<'_>,
     file: &mut PlanFile,
@@ -56,7 +56,7 @@ pub(crate) fn add(
                 RecoveryVerdict::Partial,
                 KIND,
                 &record.name,
-                format!("it was not started: {why}"),
+                format!("the project was not started: {why}"),
             );
             recovery.add_finding(finding.not_checked(true));
             return databases;
@@ -65,7 +65,7 @@ pub(crate) fn add(
     report_unstarted(&record, recovery);
     let name = format!("lifeboat-{}", hex::encode(&blake3::hash(root.as_bytes()).as_bytes()[..8]));
     let (stem, own) = (format!("{name}-"), format!("{root}/.lifeboat-project"));
-    // Variables that no service has, as those of secrets, come from the restored `.env`.
+    // Variables that are in no service's environment, such as those for secrets, come from the restored `.env`.
     let directory = record.directory.as_ref().map(|path| record.real_paths.get(path).unwrap_or(path));
     let directory = directory.map_or_else(|| own.clone().into(), |path| below(&root, path));
     let options = to_argv([
@@ -94,16 +94,16 @@ pub(crate) fn add(
     databases
 }
 
-/// The runtime and the compose that start the copy, or why there are none.
+/// The container runtime and compose command that start the copy, or why they are unavailable.
 fn tools(record: &ProjectRecord) -> Result<(ContainerRuntime, Vec<String>), String> {
     if !process::is_root() {
-        return Err("only root restores the owners that its services need".into());
+        return Err("restoring the file owners that its services need requires root".into());
     }
     let runtime = [record.runtime]
         .into_iter()
         .chain(ContainerRuntime::ALL)
         .find(|one| one.volume_directory().is_some());
-    let runtime = runtime.ok_or_else(|| format!("{} does not answer", record.runtime.program()))?;
+    let runtime = runtime.ok_or_else(|| format!("{} is not responding", record.runtime.program()))?;
     Ok((runtime, runtime.compose_command().ok_or("compose is not installed")?))
 }
 
@@ -112,7 +112,7 @@ struct DumpLoad<'r> {
     component: String,
     container: &'r Container,
     engine: &'static str,
-    /// True if it waits for the services, which start on the server's files. Otherwise they wait for it.
+    /// True if the load runs after the services have started on the server's restored files; false if it runs before.
     after_services: bool,
 }
 
@@ -174,8 +174,8 @@ impl<'a> ProjectCopy<'a> {
         create
     }
 
-    /// The steps that start the copy around its `loads`, and then have its databases read. No database waits for another
-    /// one, or for a service, to succeed.
+    /// The steps that start the copy, before or after each of its `loads`, and then check its databases. No database check
+    /// depends on another check or on a service.
     fn start_steps(&self, loads: &[DumpLoad<'_>]) -> Vec<(String, ComponentSpec)> {
         let Self { record, ref steps, .. } = *self;
         let first = || loads.iter().filter(|load| !load.after_services);
@@ -241,7 +241,7 @@ impl<'a> ProjectCopy<'a> {
             let Some((dump, engine)) = dumps.find_map(|dump| Some((dump, dump.engine()?))) else { continue };
             let is_late = instant.contains(&dump.name.as_str());
             if engine.is_file() {
-                // The services must start on what a rescue gives them.
+                // The services must start on the same files as in a rescue.
                 load.file = is_late.then(|| format!("{HIDDEN_DUMPS_DIR}{name}"));
                 continue;
             }

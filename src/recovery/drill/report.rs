@@ -37,15 +37,15 @@ pub fn summary(drill: &RecoveryRecord) -> String {
     let back = match short.len() {
         0 if all.iter().any(|one| !one.in_use.is_empty()) => {
             format!(
-                "{jobs} restored; databases in use since an earlier rescue stay as they are; all else matches"
+                "{jobs} restored; databases in use since an earlier rescue were left unchanged; all else matches"
             )
         }
         0 => format!("{jobs} restored, and everything compared matches"),
         _ if all.iter().flat_map(|one| &one.findings).all(|one| one.check == HARDWARE) => {
-            format!("{jobs} restored, but on this hardware the machine is NOT what it was")
+            format!("{jobs} restored, but on this hardware the machine DIFFERS from the original")
         }
         _ if is_only_unchecked(drill) => {
-            format!("NOT everything was restored and checked, but nothing has failed: {}", short.join(", "))
+            format!("NOT everything was restored and checked, but nothing failed: {}", short.join(", "))
         }
         count => format!("NOT everything was restored: {count} of {jobs} failed: {}", short.join(", ")),
     };
@@ -57,14 +57,14 @@ pub fn summary(drill: &RecoveryRecord) -> String {
     };
     let kept = match all.iter().find(|one| !one.survived.is_empty()) {
         Some(one) => {
-            format!(" KEPT as found on the disks that have survived: {}.{kept}", one.survived.join(", "))
+            format!(" KEPT unchanged on the surviving disks: {}.{kept}", one.survived.join(", "))
         }
         None => kept,
     };
     let lost: BTreeSet<&str> = all.iter().flat_map(|one| &one.not_backed_up).map(String::as_str).collect();
     let kept = match Vec::from_iter(lost).join(", ") {
         lost if lost.is_empty() => kept,
-        lost => format!(" NOT brought back, because no job has saved it: {lost}.{kept}"),
+        lost => format!(" NOT restored, because no job backed it up: {lost}.{kept}"),
     };
     let sum = |of: fn(&JobRecovery) -> u64| all.iter().map(of).sum::<u64>();
     let oldest = all.iter().map(|one| one.rpo_seconds).max().unwrap_or_default();
@@ -111,7 +111,7 @@ fn intact(all: &[JobRecovery]) -> String {
     if names.is_empty() { String::new() } else { format!(" Read and found intact: {}.", names.join(", ")) }
 }
 
-/// A sentence with the checks that did not run and are no findings; empty if there are none.
+/// A sentence with the checks that did not run and are not findings; empty if there are none.
 fn not_checked(all: &[JobRecovery]) -> String {
     let mut by_reason: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for check in all.iter().flat_map(JobRecovery::results).filter(|check| !check.is_required) {
@@ -156,7 +156,7 @@ pub fn brief(drill: &RecoveryRecord) -> ReportDocument {
     drill.jobs.iter().for_each(|one| boot(one, &mut report));
     let left = drill.left.iter().map(|what| format!("LEFT: {what}"));
     report.continue_section(SectionBody::Lines(
-        left.chain([format!("The whole report: lifeboat drill report {}", drill.id)]).collect(),
+        left.chain([format!("Full report: lifeboat drill report {}", drill.id)]).collect(),
     ));
     report
 }
@@ -172,14 +172,14 @@ pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
     let mut targets: Vec<&str> = drill.jobs.iter().map(|one| one.target.as_str()).collect();
     targets.dedup();
     let targets = match targets.as_slice() {
-        [first, _, _, .., last] => format!("{} places, from {first} to {last}", targets.len()),
+        [first, _, _, .., last] => format!("{} locations, from {first} to {last}", targets.len()),
         few => few.join(" "),
     };
     report.add(
         "Who and when",
         SectionBody::Pairs(vec![
             pair("result", drill.result.as_str()),
-            pair("ran by", &drill.ran_by),
+            pair("run by", &drill.ran_by),
             pair("approved by", drill.approved_by.as_deref().unwrap_or("nobody")),
             pair("start (UTC)", &format::utc(drill.started)),
             pair("end (UTC)", &format::utc(drill.finished)),
@@ -249,14 +249,14 @@ fn boot(one: &JobRecovery, report: &mut ReportDocument) {
         .check_verdicts()
         .filter_map(|(name, verdict)| Some((verdict.as_str(), name.strip_prefix("check ")?.to_owned())));
     let pairs = pairs.into_iter().chain(checks).map(|(name, value)| (name.to_owned(), value));
-    report.add(format!("The start of {}", one.name), SectionBody::Pairs(pairs.collect()));
+    report.add(format!("Boot of {}", one.name), SectionBody::Pairs(pairs.collect()));
     if let Some(png) = &boot.screen {
         let html = format!(
             "<img alt=\"The screen\" style=\"max-width:100%\" src=\"data:image/png;base64,{}\">",
             escape(png)
         );
         let text =
-            "The report as HTML shows the screen. The record has the whole console, which ends:".into();
+            "The HTML report has a screenshot. The record has the full console output, which ends with:".into();
         report.continue_section(SectionBody::Drawing { html, text });
     }
     let lines: Vec<String> = boot.console.lines().map(str::to_owned).collect();
@@ -278,7 +278,7 @@ fn at_a_glance(drill: &RecoveryRecord, report: &mut ReportDocument) {
         RecoveryVerdict::Passed if all.iter().any(|one| one.is_sample) => {
             "A sample of the backups was restored"
         }
-        RecoveryVerdict::Passed if drill.is_rescue => "The data is back",
+        RecoveryVerdict::Passed if drill.is_rescue => "The data was restored",
         RecoveryVerdict::Passed if all.iter().any(|one| one.boot.is_some()) => "The backups boot",
         RecoveryVerdict::Passed => "The backups can be restored",
         RecoveryVerdict::ObjectiveMissed => "Restored, but an objective was missed",
@@ -289,7 +289,7 @@ fn at_a_glance(drill: &RecoveryRecord, report: &mut ReportDocument) {
         }
         RecoveryVerdict::Partial if is_only_unchecked(drill) => "Not everything was checked",
         RecoveryVerdict::Partial => "Not everything was restored",
-        RecoveryVerdict::Damage => "Data did not come back as it was",
+        RecoveryVerdict::Damage => "Data was not restored correctly",
     };
     let detail =
         format!("Run on {} by {}, on the machine {}.", date(drill.started), drill.ran_by, drill.host);
@@ -338,7 +338,7 @@ fn controls(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let titles = vec!["REQUIREMENT", "ASKS THAT", "SEE"];
     report.add("What this report is evidence for", SectionBody::Records { titles, rows: met });
     if !unmet.is_empty() {
-        report.add("What it is no evidence for", SectionBody::Pairs(unmet));
+        report.add("What this report is not evidence for", SectionBody::Pairs(unmet));
     }
 }
 

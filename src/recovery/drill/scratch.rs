@@ -88,7 +88,7 @@ fn remove(dir: &Path, ended: bool) -> SandboxRemoval {
     let is_below = |disk: &DiskInfo| disk.backing_file.as_ref().is_some_and(|file| file.starts_with(dir));
     if disks().is_ok_and(|all| all.iter().any(is_below)) {
         let words = ["-c".as_ref(), DETACH.as_ref(), "sh".as_ref(), dir.as_os_str()];
-        // Mounts that stay are found below.
+        // Any remaining mounts are detected below.
         let _ = Invocation::new("sh", words).variable("PATH", PATH).run(ChildInput::Nothing, None);
     }
     let target = PlanTarget {

@@ -38,7 +38,7 @@ pub fn run_script_drill(
     snapshot: &Snapshot,
     number: usize,
 ) -> Result<JobRecovery, DrillError> {
-    let privilege = "restore.py restores its devices and setuid files as they are";
+    let privilege = "restore.py restores its devices and setuid files unchanged";
     context
         .safeguards
         .authorize_author(context.indexed, snapshot, privilege)

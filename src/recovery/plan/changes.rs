@@ -53,7 +53,7 @@ pub(crate) fn changes(plan: &BuiltPlan) -> Vec<String> {
         Some(files) => format!("OVERWRITES {files}"),
         None => "overwrites no file".into(),
     });
-    lines.extend(deletes.then(|| "files that the snapshot does not have are removed".to_owned()));
+    lines.extend(deletes.then(|| "files that are not in the snapshot are removed".to_owned()));
     lines.extend(deletions(plan));
     lines.extend(others.into_iter().map(|(what, titles)| match titles.as_slice() {
         [title] => format!("{what}: {title}"),

@@ -66,7 +66,7 @@ impl CommandEnvironment for InheritedEnvironment {
         }
         let command = outside.as_ref().unwrap_or(command);
         let mut words = command.argv.iter();
-        let program = words.next().ok_or_else(|| LoadError::usage("a command without a program"))?;
+        let program = words.next().ok_or_else(|| LoadError::usage("the command is empty"))?;
         let mut invocation = Invocation::new(program, words).without_secrets();
         for (name, value) in &command.env {
             invocation = invocation.variable(name, value);

@@ -116,12 +116,12 @@ fn pick(wanted: &DiskIdentity, all: &[DiskInfo]) -> Result<DiskInfo, PlanError> 
         [one] => Ok((*one).clone()),
         [] => {
             let there: Vec<String> = all.iter().map(|disk| identity_of(disk).to_string()).collect();
-            Err(refused(format!("no disk here has this identity; there are: {}", there.join("; "))))
+            Err(refused(format!("no disk on this machine has this identity; available disks: {}", there.join("; "))))
         }
         several => {
             let names: Vec<&str> = several.iter().map(|disk| disk.path.as_str()).collect();
             Err(refused(format!(
-                "{} all have this identity, so it is unclear which is meant",
+                "{} all have this identity, so it is ambiguous",
                 names.join(", ")
             )))
         }
@@ -158,7 +158,7 @@ pub fn ensure_unused(place: &DiskLocation, root: &str, holds: &[PathBuf]) -> Res
     let Ok(disk) = find(identity) else { return Ok(()) };
     let users: Vec<DiskUse> = disk.uses().into_iter().filter(|user| is_foreign_use(user, root)).collect();
     let why = match vital_data_on(&disk.name, holds) {
-        Some(holder) => format!("it holds {holder}"),
+        Some(holder) => format!("it contains {holder}"),
         None if users.is_empty() => return Ok(()),
         None => format!("{}; if this is the right disk, unmount or stop it first", DiskUse::list(&users)),
     };
@@ -170,7 +170,7 @@ fn ensure_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
     if !holds.iter().any(|held| Path::new(path).starts_with(held)) {
         return Ok(());
     }
-    let why = "it is in a directory of the repository or of lifeboat's own state".to_owned();
+    let why = "it is inside the repository or one of lifeboat's state directories".to_owned();
     Err(PlanError::Refused { disk: format!("the image {path}"), why })
 }
 
@@ -185,8 +185,8 @@ fn ensure_same_disk(
     let is_path_alone = wanted.is_anonymous();
     if is_path_alone && (boot.is_none() || begun.boot.as_deref() != boot) {
         return Err(format!(
-            "it has no serial number, and the machine was restarted since the run began, so it may be \
-             another disk now; {start_over}"
+            "it has no serial number, and the machine was rebooted since the run began, so it may be \
+             a different disk now; {start_over}"
         ));
     }
     let was = &begun.identity;
@@ -243,7 +243,7 @@ fn check_device(
         return Err(refuse(format!("the plan protects it ({protected})")));
     }
     if let Some(holder) = vital_data_on(&disk.name, holds) {
-        return Err(refuse(format!("it holds {holder}")));
+        return Err(refuse(format!("it contains {holder}")));
     }
     if disk.is_read_only {
         return Err(refuse("it is read-only".into()));
@@ -266,7 +266,7 @@ fn check_device(
     let found = if begun.is_some() { Vec::new() } else { signatures(&disk)? };
     if !target.wipe && !found.is_empty() {
         return Err(refuse(format!(
-            "it holds {}; to overwrite that, set `wipe = true` for this disk in the plan file",
+            "it contains {}; to overwrite it, set `wipe = true` for this disk in the plan file",
             found.join(", ")
         )));
     }
@@ -294,7 +294,7 @@ fn check_image(
     let attached: Vec<&DiskInfo> = all.iter().filter(|disk| disk.is_backed_by(Path::new(path))).collect();
     let nodes: Vec<&str> = attached.iter().map(|disk| disk.path.as_str()).collect();
     if !attached.is_empty() && !is_begun && !is_ours {
-        return Err(refuse(format!("it is attached to {} already", nodes.join(", "))));
+        return Err(refuse(format!("it is already attached to {}", nodes.join(", "))));
     }
     // As with a real disk, somebody may have mounted the image since, through any loop device.
     let mut users: Vec<DiskUse> = attached.iter().flat_map(|disk| disk.uses()).collect();
@@ -313,7 +313,7 @@ fn check_image(
     let holds = if length.unwrap_or(0) > 0 && !is_own { vec!["an existing file".into()] } else { Vec::new() };
     if !target.wipe && !holds.is_empty() {
         return Err(refuse(
-            "it exists already; remove it, or set `wipe = true` for this disk in the plan file".into(),
+            "it already exists; remove it, or set `wipe = true` for this disk in the plan file".into(),
         ));
     }
     Ok(DiskToOverwrite {
@@ -354,7 +354,7 @@ pub fn signatures(disk: &DiskInfo) -> Result<Vec<String>, PlanError> {
     }
     if !probe.is_success() {
         // An ambiguous or failed probe also counts as not empty.
-        found.insert(format!("something unknown (blkid {})", probe.describe()));
+        found.insert(format!("unidentified data (blkid {})", probe.describe()));
     }
     for line in probe.text().lines() {
         match line.split_once('=') {
@@ -410,7 +410,7 @@ mod tests {
         assert_eq!(ensure_same_disk(&plain, &begun(plain.clone()), &plain, Some("b1")), Ok(()));
         for boot in [Some("b2"), None] {
             let why = ensure_same_disk(&plain, &begun(plain.clone()), &plain, boot).unwrap_err();
-            assert!(why.contains("was restarted") && why.contains("--restart"), "{why}");
+            assert!(why.contains("was rebooted") && why.contains("--restart"), "{why}");
         }
         for other in [identity(None, "/dev/sdb", "N"), known.clone()] {
             let why = ensure_same_disk(&plain, &begun(plain.clone()), &other, Some("b1")).unwrap_err();
@@ -430,7 +430,7 @@ mod tests {
         assert_eq!(find_claimed(&wanted, None).unwrap().path, disk.path);
         assert_eq!(find_claimed(&wanted, Some(&begun(process::boot_id()))).unwrap().path, disk.path);
         let refused = find_claimed(&wanted, Some(&begun(Some("an earlier one".into())))).unwrap_err();
-        assert!(refused.to_string().contains("was restarted"), "{refused}");
+        assert!(refused.to_string().contains("was rebooted"), "{refused}");
     }
 
     #[test]
@@ -490,7 +490,7 @@ mod tests {
         let error = pick(&wanted(None, Some("S1"), None), &[disk.clone(), twin.clone()]).unwrap_err();
         assert!(error.to_string().contains("/dev/sdb, /dev/sdc all have this identity"), "{error}");
         let error = pick(&wanted(None, Some("S9"), None), &[disk.clone(), twin]).unwrap_err();
-        assert!(error.to_string().contains("no disk here has this identity"), "{error}");
+        assert!(error.to_string().contains("no disk on this machine has this identity"), "{error}");
         // A number that the disk does not tell is none that agrees.
         let silent = DiskInfo { serial: None, ..disk };
         assert!(!is_same(&wanted(None, Some("S1"), Some("/dev/sdb")), &silent));

@@ -83,7 +83,7 @@ fn hash(path: &Path) -> Option<String> {
 
 /// The current state of the root directory.
 pub(crate) fn root_state(path: &str) -> Result<RootState, PlanError> {
-    let failed = |error| PlanError::Inspect(SysError::at("look at", Path::new(path), error));
+    let failed = |error| PlanError::Inspect(SysError::at("inspect", Path::new(path), error));
     match std::fs::read_dir(path) {
         Ok(mut entries) => match entries.next() {
             None => Ok(RootState::Empty),
@@ -139,7 +139,7 @@ pub(crate) fn space_requirements(content: &PlanContent) -> Result<Vec<SpaceRequi
         // The rebuild has sized its file systems by the files' compressed size on the original machine.
         let bytes = if content.steps.iter().any(compresses) { sum().0.min(room) } else { sum().0 };
         let mut all = vec![space_requirement("the target disks".into(), (bytes, 0), (room, None))];
-        // An image grows as it is filled, and its file systems do not see that the disk below is full.
+        // An image grows as it is filled, and its file systems do not see that the underlying disk is full.
         if let [DiskLocation::Image { path }, ..] =
             Vec::from_iter(content.target.disks.iter().map(|one| &one.disk.place))[..]
         {

@@ -52,13 +52,13 @@ pub enum PlanError {
     Evidence(EvidenceError),
     #[error("this plan is already being applied")]
     Busy(#[source] FileLockError),
-    #[error("the plan no longer fits:\n{}", changes.join("\n"))]
+    #[error("the plan is out of date:\n{}", changes.join("\n"))]
     Changed { changes: Vec<String> },
     #[error("refusing to overwrite {disk}: {why}")]
     Refused { disk: String, why: String },
-    #[error("nobody has confirmed that {disk} may be overwritten")]
+    #[error("overwriting {disk} was not confirmed")]
     Unconfirmed { disk: String, image: Option<String> },
-    #[error("nobody has confirmed that the running system of {machine} may be changed")]
+    #[error("changing the running system of {machine} was not confirmed")]
     UnconfirmedSystem { machine: String },
     #[error("the sandbox {what}")]
     Sandbox { what: String },

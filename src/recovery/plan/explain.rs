@@ -57,7 +57,7 @@ pub fn report(plan: &BuiltPlan, whole: bool) -> ReportDocument {
     }
     if !content.cleanup.is_empty() {
         let commands = content.cleanup.iter().map(|(_, command)| format!("$ {}", command.display()));
-        report.add("At the end, whatever the result", SectionBody::Lines(commands.collect()));
+        report.add("At the end, regardless of the result", SectionBody::Lines(commands.collect()));
     }
     report.add("Timeline", timeline(plan));
     report
@@ -193,27 +193,27 @@ pub fn lines(step: &PlanStep, root: &str) -> Vec<String> {
             let mut lines = match &verify.probe {
                 VerifyProbe::Command { command, expect, contains } => {
                     let mut lines = vec![format!("$ {}", command.display())];
-                    lines.extend(expect.iter().map(|text| format!("must answer {text:?}")));
-                    lines.extend(contains.iter().map(|text| format!("must answer with {text:?} in it")));
+                    lines.extend(expect.iter().map(|text| format!("must return {text:?}")));
+                    lines.extend(contains.iter().map(|text| format!("output must contain {text:?}")));
                     lines
                 }
                 VerifyProbe::Http { url, status, contains } => {
                     let status = status.map_or("200 to 299".to_owned(), |status| status.to_string());
-                    let mut lines = vec![format!("GET {url} must answer with status {status}")];
-                    lines.extend(contains.iter().map(|text| format!("must answer with {text:?} in it")));
+                    let mut lines = vec![format!("GET {url} must return status {status}")];
+                    lines.extend(contains.iter().map(|text| format!("response must contain {text:?}")));
                     lines
                 }
                 VerifyProbe::File { path, contains, min_bytes } => {
                     let mut lines = vec![format!("{root}{path} must exist")];
                     lines.extend(min_bytes.map(|bytes| format!("must have at least {bytes} bytes")));
-                    lines.extend(contains.iter().map(|text| format!("must have {text:?} in it")));
+                    lines.extend(contains.iter().map(|text| format!("must contain {text:?}")));
                     lines
                 }
                 VerifyProbe::Checksum { paths, .. } => paths
                     .iter()
                     .map(|one| format!("{} must be the same as {} in the snapshot", one.to, one.from))
                     .collect(),
-                VerifyProbe::Port { host, port } => vec![format!("{host} must answer at port {port}")],
+                VerifyProbe::Port { host, port } => vec![format!("{host} must accept connections on port {port}")],
             };
             if verify.within_seconds > 0 {
                 lines.push(format!("within {} s", verify.within_seconds));
@@ -229,9 +229,9 @@ fn files_lines(files: &FilesStep, root: &str) -> Vec<String> {
     let mut lines = vec![format!("restore {from} to {}", directory(root, files).display())];
     lines.extend(files.paths.iter().map(|only| format!("only {only}")));
     lines.extend(files.include.iter().map(|only| format!("only {only}")));
-    lines.extend(files.exclude.iter().map(|pattern| format!("without {pattern}")));
+    lines.extend(files.exclude.iter().map(|pattern| format!("exclude {pattern}")));
     if files.delete {
-        lines.push("delete whatever the snapshot does not have".into());
+        lines.push("delete files that are not in the snapshot".into());
     }
     if !files.deleted.is_empty() {
         lines.push(format!("DELETES {}", join_paths(&files.deleted)));
@@ -276,7 +276,7 @@ fn action_lines(action: &PlanAction, snapshot: &str) -> Vec<String> {
         }
         ActionOperation::RewriteFile { root, path, .. } => lines.push(format!("change {root}{path}")),
         ActionOperation::Inspect(inspection) => {
-            lines.push(format!("look for what the boot needs on {}", inspection.nodes.join(", ")));
+            lines.push(format!("check the boot requirements on {}", inspection.nodes.join(", ")));
         }
         ActionOperation::RestoreDisk { path, node } => {
             lines.push(format!("restore {path} to the device {node}"))

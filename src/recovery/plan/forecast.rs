@@ -117,7 +117,7 @@ impl SpaceRequirement {
 
     pub(crate) fn describe(&self) -> String {
         let inodes = self.free_inodes.map_or(String::new(), |free| {
-            format!("; {} inodes, and {} are free", format::count(self.needed_inodes), format::count(free))
+            format!("; it needs {} inodes, and {} are free", format::count(self.needed_inodes), format::count(free))
         });
         let (needed, free) = (format::size(self.needed_bytes), format::size(self.free_bytes));
         format!("{} needs up to {needed}, and {free} are free{inodes}", self.place)

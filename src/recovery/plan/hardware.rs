@@ -45,7 +45,7 @@ fn output(invocation: Invocation) -> String {
         .unwrap_or_default()
 }
 
-/// What the disks and their partitions hold.
+/// The signatures found on all disks and partitions.
 pub fn signatures() -> Vec<DeviceSignature> {
     let mut all = Vec::new();
     for disk in disk::disks().unwrap_or_default() {

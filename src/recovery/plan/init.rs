@@ -59,21 +59,21 @@ pub struct InitContext<'a> {
     pub state: Option<&'a SystemState>,
 }
 
-const HELP: &str = "Every key is described in lifeboat-plan-file(5). Change what does not fit, then:
+const HELP: &str = "Every key is described in lifeboat-plan-file(5). Edit this file as needed, then:
   lifeboat plan build THIS-FILE      resolve it, and see how long it will take
   lifeboat plan apply PLAN --dry-run see every command
-  lifeboat plan apply PLAN           do it";
+  lifeboat plan apply PLAN           run the restore";
 
-const OPTIONAL: &str = r#"rto = "4h"         # how long the whole may take
+const OPTIONAL: &str = r#"rto = "4h"         # how long the whole plan may take
 rpo = "1d"         # how old the snapshot may be
-parallel = 2       # steps at once
+parallel = 2       # steps that run concurrently
 protect = ["serial:S3Z9NX0M"]   # disks that are never written to"#;
 
 const EXAMPLE: &str = r#"[component.app]
 kind = "command"
 needs = ["files"]
 run = ["systemctl", "start", "app"]
-repeat = true        # it does no harm to run it twice
+repeat = true        # safe to run twice
 
 [[component.app.verify]]
 kind = "http"
@@ -106,12 +106,12 @@ impl PlanFileDraft {
 pub fn write(context: &InitContext<'_>) -> String {
     let InitContext { name, snapshot_spec: named, snapshot, kind, .. } = *context;
     let (id, host) = (snapshot.id.short(), &snapshot.host);
-    let head = format!("A restore plan, made from snapshot {id} of {host}.\n{HELP}");
+    let head = format!("A restore plan, generated from snapshot {id} of {host}.\n{HELP}");
     let mut draft = PlanFileDraft {
         file: PlanFile { snapshot: Some(named.to_owned()), ..PlanFile::new(name, kind, None) },
         layout: PlanLayout { header: head, footer: EXAMPLE.to_owned(), ..PlanLayout::default() },
     };
-    draft.comment_key(&PlanTable::Top, "snapshot", "a prefix of an id pins one for good");
+    draft.comment_key(&PlanTable::Top, "snapshot", "an id or id prefix pins one snapshot");
     draft.comment_table(&PlanTable::Top, OPTIONAL);
     target(context, &mut draft);
     machine(context, &mut draft);
@@ -129,12 +129,12 @@ fn target(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
             let image = quoted(&format!("{root}.img"));
             draft.comment_table(
                 &PlanTable::Target,
-                &format!("image = {image}   # in a file system of its own"),
+                &format!("image = {image}   # use a separate file system"),
             );
             draft
                 .comment_table(&PlanTable::Target, "size = \"20G\"\nkeep = true        # keep it at the end");
             draft.file.target.root = Some(root);
-            "a separate place without network access, removed at the end"
+            "an isolated directory without network access, removed at the end"
         }
         TargetKind::RunningSystem => {
             draft.comment_table(
@@ -159,12 +159,12 @@ fn machine(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
         [
             ("disks", None, "partitions, arrays, LUKS, LVM"),
             ("file-systems", Some("disks"), "with their UUIDs, mounted below the root"),
-            ("boot", Some("files"), "what differs on this hardware, initial RAM disk, boot loader"),
+            ("boot", Some("files"), "hardware adjustments, initial RAM disk, boot loader"),
         ]
     } else {
         // Users come first, or packages would create the missing ones with arbitrary ids.
         [
-            ("users", None, "users and groups, with their numbers where those are free"),
+            ("users", None, "users and groups, with their original ids if those are free"),
             ("packages", Some("users"), "repositories, packages, marks"),
             ("services", Some("files"), "units enabled, disabled and masked as they were"),
         ]
@@ -178,14 +178,14 @@ fn machine(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
 fn disks(state: &SystemState, draft: &mut PlanFileDraft) {
     draft.comment_table(
         &PlanTable::Target,
-        "\nWhich disk here replaces which; `lsblk -o NAME,SIZE,SERIAL,WWN` lists them. Only an empty\n\
-         one is taken, unless `wipe = true`. A disk that is left out is not restored.",
+        "\nMap each old disk to a new one; `lsblk -o NAME,SIZE,SERIAL,WWN` lists them. Only an empty\n\
+         disk is used, unless `wipe = true`. A disk that is not mapped is not restored.",
     );
     for device in &state.storage.devices {
         let DeviceKind::Disk(disk) = &device.kind else { continue };
         let (name, node) = (DiskName::Device(identity_of(device, disk)), &device.name);
         if !is_permanent_disk(state, &device.key) {
-            let why = "was attached too, but fstab names nothing on it: it is left out";
+            let why = "was also attached, but is omitted because fstab does not refer to it";
             draft.comment_table(&PlanTable::Target, &format!("{} ({node}) {why}", name.to_spec()));
             continue;
         }
@@ -235,7 +235,7 @@ fn files(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
         (files.owners, files.read_back) = (Some("numeric".into()), true);
         let dumped = if torn.is_empty() { "" } else { "; databases, which have dumps" };
         draft.comment_key(&table, "exclude", &format!("created by the kernel{dumped}"));
-        draft.comment_key(&table, "owners", "as a whole machine needs it");
+        draft.comment_key(&table, "owners", "required when restoring a whole machine");
         draft.comment_key(&table, "read_back", "every file is compared with the snapshot");
     } else {
         files.verify.push(VerifySpec { kind: "checksum".into(), ..VerifySpec::default() });

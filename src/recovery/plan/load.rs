@@ -1,4 +1,4 @@
-//! The one executor of the actions that load, replace and compare databases.
+//! The single executor for the actions that load, replace and compare databases.
 //!
 //! `database restore`, plans, rescues, drills and runbooks all pass their actions here, so the same loads are
 //! refused everywhere. Callers differ only in when they pass an action, and in its `CommandEnvironment`.
@@ -90,8 +90,8 @@ impl<'a> DumpLoader<'a> {
         // The snapshot chooses the program, account and paths, and database clients obey commands in a dump.
         if !*self.is_trusted.get_or_init(|| !trust.withheld().is_due_to_key()) {
             return Err(LoadError::usage(format!(
-                "the repository no longer has the key that signed snapshot {id}, and loading a dump runs \
-                 what its author wrote; --trusted loads it"
+                "the repository no longer has the key that signed snapshot {id}, and loading a dump executes \
+                 commands from the snapshot's author; pass --trusted to load it anyway"
             )));
         }
         if let Some(dump) =
@@ -99,7 +99,7 @@ impl<'a> DumpLoader<'a> {
         {
             let name = shell(&dump.name);
             return Err(LoadError::usage(format!(
-                "{name} is loaded by a program of its own, into a database that may have data; to allow \
+                "{name} is loaded by a custom command, into a database that may contain data; to allow \
                  that, use `lifeboat database restore {id} {name} --replace`, or `method = \"replace\"` in \
                  a plan"
             )));
@@ -265,7 +265,7 @@ impl<'a> DumpLoader<'a> {
         }
         if let Some(comparison) = comparison {
             for table in comparison.unparsed_tables() {
-                let text = format!("the values in {table} are not compared: the dump has them as statements");
+                let text = format!("the values in {table} are not compared: the dump stores them as SQL statements");
                 self.reading.monitor.event(MonitorEvent::Warning(&text));
             }
             tolerate(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).with_cause(cause)))?;
@@ -325,14 +325,14 @@ impl<'a> DumpLoader<'a> {
         surroundings: &dyn CommandEnvironment,
     ) -> Result<Option<DatabaseChecksums>, LoadError> {
         let worker = surroundings
-            .prepare(worker.ok_or_else(|| LoadError::failed("no command takes the shared work"))?)?;
+            .prepare(worker.ok_or_else(|| LoadError::failed("the step has no worker command for the parallel load"))?)?;
         let (mut shared, interrupt) = (Ok(None), self.reading.interrupt);
         let mut reader = |text: &mut dyn Read| shared = parallel_load::run_parallel(text, &worker, interrupt);
         self.run_checked(command, surroundings, Some(&mut reader))?;
         Ok(shared.unwrap_or_else(|error| {
             self.reading
                 .monitor
-                .event(MonitorEvent::Warning(&format!("this step is repeated over one connection: {error}")));
+                .event(MonitorEvent::Warning(&format!("retrying this step over a single connection: {error}")));
             None
         }))
     }

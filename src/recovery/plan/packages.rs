@@ -40,7 +40,7 @@ fn packages(program: &str) -> Option<[&'static str; 4]> {
     })
 }
 
-/// The command that installs those of `programs` whose package is known. Without a known manager, it is Debian's.
+/// The command that installs those of `programs` whose package is known. Without a known manager, it uses apt-get.
 pub fn install_command(programs: &[String]) -> Option<String> {
     let manager = MANAGERS.iter().position(|(program, _)| find_program(program).is_some()).unwrap_or(0);
     let names: BTreeSet<&str> = programs.iter().filter_map(|one| Some(packages(one)?[manager])).collect();

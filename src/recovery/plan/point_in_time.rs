@@ -36,8 +36,8 @@ pub struct RecoveryGoal {
 pub fn base_of<'a>(snapshot: &'a Snapshot, dump: &'a Attachment) -> Result<BaseBackup<'a>, WalError> {
     BaseBackup::of(snapshot, dump).ok_or_else(|| {
         WalError::NoBase(format!(
-            "{} is no whole base backup of PostgreSQL, and only those can be recovered to a point in time; \
-             `lifeboat man point-in-time` says how to make them",
+            "{} is not a complete PostgreSQL base backup, which point-in-time recovery requires; \
+             `lifeboat man point-in-time` explains how to create one",
             dump.name
         ))
     })
@@ -78,8 +78,8 @@ pub fn ensure_newest_cluster(
         return Ok(());
     }
     Err(WalError::UnresolvedTarget(format!(
-        "{} has been two clusters: that of snapshot {} has transactions until {}, and that of the newer snapshot {} \
-         only until {}; name one of them by its id",
+        "{} has backups of two different clusters: the cluster in snapshot {} has transactions until {}, but the one in \
+         the newer snapshot {} only until {}; specify one of these snapshots by its id",
         named.attachment.name,
         other.snapshot.id.short(),
         format_exact(theirs),
@@ -103,7 +103,7 @@ pub fn resolve_recovery<'a>(
     );
     let (log, reader) = (log?, reader?);
     for (key, what) in &log.damaged {
-        reading.monitor.event(MonitorEvent::Warning(&format!("{key} is passed over: {what}")));
+        reading.monitor.event(MonitorEvent::Warning(&format!("skipping {key}: {what}")));
     }
     let (mut base, mut stop) = search_stop_point(reading, (&log, &reader), bases, wanted)?;
     if known_fault(base.attachment).is_some() && wanted.target != RecoveryTarget::Random {
@@ -117,15 +117,15 @@ pub fn resolve_recovery<'a>(
             let [faulty, id] = [base, earlier].map(|one| one.snapshot.id.short());
             longer.remarks = stop.remarks;
             longer.remarks.push(format!(
-                "the base backup in snapshot {faulty} has damaged or missing files, so this starts from {id}"
+                "the base backup in snapshot {faulty} has damaged or missing files, so recovery starts from {id}"
             ));
             (base, stop) = (earlier, longer);
         }
     }
     if stop.segments == 0 && log.files.is_empty() {
         return Err(WalError::TargetBeyondEnd(format!(
-            "the repository has no WAL of {}, so only its base backup can be restored; `lifeboat wal setup` \
-             makes the server archive",
+            "the repository has no WAL for {}, so only its base backup can be restored; `lifeboat wal setup` \
+             enables WAL archiving",
             base.attachment.name
         )));
     }

@@ -111,7 +111,7 @@ pub(crate) fn estimate(
             measured * MEASURED_RANGE,
             "estimated from a short measurement".to_owned(),
         ),
-        ([], None) => (1.0 / UNKNOWN_RANGE, 1.0, UNKNOWN_RANGE, "a guess, without past runs".to_owned()),
+        ([], None) => (1.0 / UNKNOWN_RANGE, 1.0, UNKNOWN_RANGE, "a guess: no previous runs".to_owned()),
         ([only], _) => (*only, *only, *only, "based on the last run".to_owned()),
         (past, _) => {
             let basis = format!("based on the last {} runs", past.len());
@@ -219,7 +219,7 @@ mod tests {
         let measured = estimate(&[], "files", "here", load(100), Some(2.0));
         assert_eq!(measured.expected_seconds, 2.0 * guess.expected_seconds);
         let range = |one: &Estimate| one.high_seconds / one.low_seconds;
-        assert!(range(&measured) < range(&guess) && guess.basis.contains("without past runs"));
+        assert!(range(&measured) < range(&guess) && guess.basis.contains("no previous runs"));
     }
 
     fn step(id: &str, needs: &[&str]) -> PlanStep {

@@ -45,7 +45,7 @@ impl Safeguards {
         }
         let removed =
             format!("the repository no longer has the key that signed snapshot {}", snapshot.id.short());
-        Err(format!("{removed}, and {privilege}; --trusted allows that"))
+        Err(format!("{removed}, and {privilege}; pass --trusted to allow this"))
     }
 
     /// The trust level of `snapshot` for restoring `files`. The plan's settings take precedence.
@@ -70,7 +70,7 @@ pub(crate) fn privilege_of(stage: RestoreStage) -> Option<&'static str> {
         RestoreStage::Users => Some("its author chose the accounts that the plan creates"),
         RestoreStage::Packages => Some("its author chose the packages that the plan installs"),
         RestoreStage::Services => Some("its author chose the services that the plan enables"),
-        RestoreStage::Boot => Some("making it boot runs its programs"),
+        RestoreStage::Boot => Some("making the machine bootable runs programs from the snapshot"),
         RestoreStage::Disks
         | RestoreStage::FileSystems
         | RestoreStage::Files

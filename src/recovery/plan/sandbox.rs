@@ -64,7 +64,7 @@ impl SandboxNamespaces {
     /// directories of `programs` can be read, also if they were installed in a temporary directory.
     pub(crate) fn start<'p>(root: &str, programs: impl Iterator<Item = &'p str>) -> Result<Self, PlanError> {
         let failed = |what: String| PlanError::Sandbox {
-            what: format!("cannot isolate commands: {what}; this needs root and util-linux"),
+            what: format!("cannot isolate commands: {what}; this requires root and util-linux"),
         };
         let words = ["--mount", "--net", "--pid", "--uts", "--ipc", "--fork", "--kill-child"];
         let mut command = Command::new("unshare");
@@ -74,7 +74,7 @@ impl SandboxNamespaces {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut holder = command.spawn().map_err(|error| failed(format!("unshare: {error}")))?;
         let (Some(stdin), Some(stdout)) = (holder.stdin.take(), holder.stdout.take()) else {
-            return Err(failed("it has no pipes".into()));
+            return Err(failed("the helper process has no pipes".into()));
         };
         let mut line = String::new();
         let read = BufReader::new(stdout).read_line(&mut line);
@@ -90,11 +90,11 @@ impl SandboxNamespaces {
         }
         let children = format!("/proc/{0}/task/{0}/children", holder.id());
         let inside = std::fs::read_to_string(children).ok().and_then(|text| text.trim().parse().ok());
-        let inside = inside.ok_or_else(|| failed("its process is not found".into()))?;
+        let inside = inside.ok_or_else(|| failed("cannot find the sandbox's init process".into()))?;
         let confinement = Self { holder, _stdin: stdin, init_pid: inside };
         let raise = move || namespace::enter_network(inside).and_then(|()| namespace::bring_up_loopback());
         let raised =
-            std::thread::spawn(raise).join().map_err(|_| failed("its network cannot be entered".into()))?;
+            std::thread::spawn(raise).join().map_err(|_| failed("cannot enter the network namespace".into()))?;
         raised.map(|()| confinement).map_err(|error| failed(format!("{error}: {}", error.source)))
     }
 

@@ -43,7 +43,7 @@ pub fn find(state_dir: &Path, name: &Path) -> Result<BuiltPlan, PlanError> {
             what: format!("no plan built on this machine has an id that begins with {shown}"),
         }),
         several => {
-            let what = format!("{} plans have ids that begin with {shown}; give more digits", several.len());
+            let what = format!("{} plans have ids that begin with {shown}; specify more digits", several.len());
             Err(PlanError::NoPlan { what })
         }
     }
@@ -52,7 +52,7 @@ pub fn find(state_dir: &Path, name: &Path) -> Result<BuiltPlan, PlanError> {
 pub fn newest(state_dir: &Path) -> Result<BuiltPlan, PlanError> {
     let built = |path: &PathBuf| path.metadata().and_then(|found| found.modified()).ok();
     let newest = stored_plan_paths(state_dir)?.into_iter().max_by_key(built);
-    let none = || PlanError::NoPlan { what: "no plan was built on this machine yet".into() };
+    let none = || PlanError::NoPlan { what: "no plan has been built on this machine yet".into() };
     BuiltPlan::read(&newest.ok_or_else(none)?)
 }
 

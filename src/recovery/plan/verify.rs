@@ -23,7 +23,7 @@ pub fn changes(
     let mut changes = Vec::new();
     if repository.id().to_string() != content.repository {
         changes.push(format!(
-            "it was built from the repository {}, and this is {}",
+            "the plan was built from the repository {}, but this repository is {}",
             content.repository,
             repository.id()
         ));
@@ -42,7 +42,7 @@ pub fn changes(
     // The plans of earlier releases keep working.
     if content.compare_version(env!("CARGO_PKG_VERSION")).is_gt() {
         changes.push(format!(
-            "it was built by lifeboat {}, and this is {}",
+            "the plan was built by lifeboat {}, but this is version {}",
             content.tool,
             env!("CARGO_PKG_VERSION")
         ));
@@ -92,7 +92,7 @@ fn check_target(plan: &BuiltPlan, changes: &mut Vec<String>) -> Result<(), PlanE
                 disk.path, found.size_bytes, disk.size_bytes
             )),
             Ok(disk) if !disks::is_same(&found.identity, &disk) => {
-                changes.push(format!("{} is another disk now ({})", disk.path, found.identity));
+                changes.push(format!("{} is now a different disk ({})", disk.path, found.identity));
             }
             Ok(_) => {}
         }

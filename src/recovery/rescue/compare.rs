@@ -343,7 +343,7 @@ impl TreeComparer<'_> {
     /// Compares metadata and link targets. File contents are compared by `read_files`.
     fn metadata_mismatches(&self, wanted: &TreeEntry, found: &TreeEntry) -> Vec<&'static str> {
         if wanted.kind != found.kind {
-            return vec!["it has another type"];
+            return vec!["wrong file type"];
         }
         let mut faults = Vec::new();
         if wanted.target != found.target || wanted.device != found.device && !wanted.is_disk() {

@@ -40,7 +40,7 @@ use crate::rescue::host::{HostRescue, suffix};
 use crate::rescue::jobs::JobToRestore;
 use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
-/// The name of the check that the machine can start, and of the component that prepares it for that.
+/// The name of the check that the machine can boot, and of the component that prepares it for that.
 pub const BOOT: &str = "boot";
 /// The name of the check that the new machine has what the old one used.
 pub(crate) const HARDWARE: &str = "hardware";
@@ -73,7 +73,7 @@ impl<'a> OriginalHost<'a> {
         let state = snapshot.map(|snapshot| state_of(context.indexed, context.interrupt, snapshot));
         let Some((snapshot, state)) = snapshot.zip(state.transpose()?.flatten()) else {
             return Err(RescueError::Infeasible(format!(
-                "{name} cannot be rebuilt on a disk: no job of it saves / with the system's state; install a \
+                "{name} cannot be rebuilt on a disk: none of its jobs backs up / with the system state; install a \
                  system, and use `lifeboat rescue --target /` there"
             )));
         };
@@ -154,7 +154,7 @@ impl<'a> OriginalHost<'a> {
         Ok(host)
     }
 
-    /// Refuses what would fail, or harm this machine, only after the disks were overwritten.
+    /// Rejects a rebuild that would otherwise fail, or harm this machine, after the disks are already overwritten.
     fn check_rebuildable(&self, disks: &[DiskSpec]) -> Result<(), RescueError> {
         let was = self.state.host.architecture.as_str();
         let is_foreign = match was {
@@ -163,12 +163,12 @@ impl<'a> OriginalHost<'a> {
             _ => false,
         };
         let why = match self.name_collisions(disks).as_slice() {
-            _ if !process::is_root() => "that needs root".to_owned(),
+            _ if !process::is_root() => "a rebuild requires root".to_owned(),
             _ if is_foreign => format!("its programs need a rescue system for {was}"),
             [] => return Ok(()),
             collisions => format!(
-                "{} cannot exist twice, and this machine has that too; use another machine, or stop it (umount, vgchange -an, \
-                 cryptsetup close, mdadm --stop)",
+                "{} would conflict with an active device on this machine; use another machine, or deactivate the device \
+                 (umount, vgchange -an, cryptsetup close, mdadm --stop)",
                 collisions.join(" and ")
             ),
         };
@@ -255,7 +255,7 @@ impl<'a> OriginalHost<'a> {
         file
     }
 
-    /// Adds to `patterns` those for the same files at the source of a bind mount, as for a database that was moved to another disk.
+    /// Extends `patterns` to match the same files at the source of a bind mount, e.g. for a database moved to another disk.
     fn with_bind_sources(&self, mut patterns: Vec<String>) -> Vec<String> {
         for bind in binds(&self.state.storage) {
             let [source, target] = [bind.source, bind.target].map(|path| literal_pattern(path) + "/");
@@ -288,7 +288,7 @@ impl<'a> OriginalHost<'a> {
                 RecoveryVerdict::Partial,
                 BOOT,
                 "boot loader",
-                "none was installed: install one before restarting",
+                "none was installed: install one before rebooting",
             );
         }
         let is_left = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
@@ -307,7 +307,7 @@ impl<'a> OriginalHost<'a> {
         }
         for (old, _) in mapping::system_disks(&self.state).into_iter().filter(is_left) {
             let why =
-                "no disk replaces it, so its files are in the file system above, or its array lacks a member";
+                "this disk has no replacement, so its files are on the parent file system, or its array is missing a member";
             own.report(RecoveryVerdict::Partial, HARDWARE, &old.name, why);
         }
         own.not_compared.extend(warnings);

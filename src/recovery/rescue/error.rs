@@ -24,7 +24,7 @@ pub enum RescueError {
     /// The backups or this machine do not allow the rebuild that was asked for.
     #[error("{0}")]
     Infeasible(String),
-    #[error("this machine lacks {}", programs.join(", "))]
+    #[error("required programs are not installed: {}", programs.join(", "))]
     MissingPrograms { programs: Vec<String> },
 }
 

@@ -132,7 +132,7 @@ pub(crate) fn record_comparison(
     rehearsal: &mut JobRecovery,
 ) {
     if !part.is_root {
-        rehearsal.not_compared.push("owners and extended attributes, which only root restores".into());
+        rehearsal.not_compared.push("owners and extended attributes, which only root can restore".into());
     }
     if part.is_root && !part.owners.restores_owners() {
         rehearsal.not_compared.push("owners, which the plan does not restore".into());
@@ -147,7 +147,7 @@ pub(crate) fn record_comparison(
     }
     if compared.unsampled > 0 {
         let left = counted(compared.unsampled, "file", "files");
-        rehearsal.not_compared.push(format!("{left} outside the sample, so the recovery time means nothing"));
+        rehearsal.not_compared.push(format!("{left} outside the sample, so the recovery time is not representative"));
         rehearsal.is_sample = true;
     }
     let dumps = part.snapshot.attachments.iter().filter_map(|one| {
@@ -318,8 +318,8 @@ fn count_loaded(dump: &str, steps: &[DumpStepResult<'_>], is_rebuild: bool, rehe
         // A database that becomes files is compared as it is loaded.
         rehearsal.compared.databases += 1;
     } else if has(|task| matches!(task, LoadTask::LoadWhole | LoadTask::Load(_))) {
-        rehearsal.not_compared.push(format!("{check}: it was loaded; its dump has no results to compare"));
-        return rehearsal.skip(check, "it only had to load");
+        rehearsal.not_compared.push(format!("{check}: loaded, but its dump has no recorded results to compare with"));
+        return rehearsal.skip(check, "only the load itself was tested");
     }
     rehearsal.register_check(&check);
 }

@@ -57,7 +57,7 @@ impl HostRescue {
     pub fn lost(name: &str, jobs: &[JobToRestore<'_>], why: &str) -> Self {
         let of = |job: &JobToRestore<'_>| {
             let mut rehearsal = job.initial_result();
-            rehearsal.not_compared.push("anything of this host: its backups are damaged".into());
+            rehearsal.not_compared.push("all data of this host: its backups are damaged".into());
             rehearsal.report(RecoveryVerdict::Damage, FILES, rehearsal.name.clone(), why);
             rehearsal
         };
@@ -132,13 +132,13 @@ pub fn prepare(
 
 /// Reports a database of the snapshot `id` that is not restored, because a program is using it.
 fn report_in_use(id: SnapshotId, held: &DatabaseInUse, jobs: &mut [JobRecovery]) {
-    let why = format!("{}: it was not restored; {}, and repeat this", held.what, held.hint);
+    let why = format!("{}: it was not restored; {}, and run this command again", held.what, held.hint);
     let finding =
         RecoveryFinding::of_path(RecoveryVerdict::Partial, &held.below, why).with_cause(FindingCause::InUse);
     jobs.iter_mut().filter(|job| job.uses(id)).for_each(|job| job.add_finding(finding.clone()));
 }
 
-/// Reports the database `file` under `root`, which stays as it is.
+/// Reports the database `file` under `root`, which is left unchanged.
 fn report_preserved(
     file: PathBuf,
     kept: &modified::PreservedDatabase,

@@ -76,7 +76,7 @@ pub fn skip_conflicting_dumps<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job
                 let clash = places.iter().find_map(|place| Some((place.last()?, taken.get(place)?)));
                 if let Some((database, other)) = clash {
                     let why = format!(
-                        "{other} has a database {database} for the same server, and comes first; it can be \
+                        "{other} also has a database {database} for the same server, and is loaded first; this dump can be \
                          loaded into another server, with `--to`"
                     );
                     clashes.push((dump.name.clone(), why));
@@ -203,11 +203,11 @@ impl<'a> JobToRestore<'a> {
             ));
         }
         for path in self.preserved.iter().map(escape::path) {
-            let why = "the newest snapshot lacks it, and the installed system keeps its own";
+            let why = "it is missing from the newest snapshot, and the installed system keeps its own";
             rehearsal.not_compared.push(format!("{path}, which was not restored: {why}"));
         }
         for path in &self.lost {
-            let why = "no snapshot has a complete copy: it was not there";
+            let why = "no snapshot has a complete copy: the path was missing at backup time";
             rehearsal.add_finding(RecoveryFinding::of_path(RecoveryVerdict::Partial, path, why));
         }
         for (what, why) in &self.lost_dumps {
@@ -220,7 +220,7 @@ impl<'a> JobToRestore<'a> {
         }
         for (what, why) in &self.failed_dumps {
             let why =
-                format!("it comes back from its files, which may be damaged, for its dump has failed: {why}");
+                format!("the database is restored from its files, which may be damaged, because its dump failed: {why}");
             rehearsal.report(RecoveryVerdict::Partial, FILES, what, why);
         }
         let attachments = self.parts.iter().flat_map(|part| &part.attachments);

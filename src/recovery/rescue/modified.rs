@@ -30,7 +30,7 @@ const MARKERS_FILE: &str = "restored.json";
 const MARKERS_MAX_BYTES: u64 = 16 << 20;
 /// The finding about a database file that no rescue is known to have restored.
 pub(crate) const EXISTING_DATABASE: &str =
-    "a database is there already, and may have newer data; it stays as it is";
+    "a database already exists here and may have newer data; it is left unchanged";
 
 /// A database that is left untouched.
 pub(crate) struct PreservedDatabase {
@@ -228,7 +228,7 @@ pub fn begin(jobs: &[JobRecovery], state_dir: &Path) -> Result<Vec<RescueMarker>
     Ok(before)
 }
 
-/// Notes that a rescue of `jobs` has ended at the time `now`.
+/// Records that a rescue of `jobs` has ended at the time `now`.
 pub fn end(jobs: &[JobRecovery], now: Timestamp, state_dir: &Path) -> Result<(), RescueError> {
     let mut marks = read(state_dir);
     for job in jobs {

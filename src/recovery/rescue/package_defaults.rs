@@ -38,7 +38,7 @@ pub(crate) fn adapt_defaults_step(
     }))
 }
 
-/// The links that would enable what `part` has in a folder such as /etc/nginx/sites-available, but not in `sites-enabled`.
+/// The `sites-enabled` links (and the like) that `part` lacks for entries of a folder such as /etc/nginx/sites-available.
 fn disabled_links(reading: &BrowseContext<'_>, part: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
     let folders = |path: &Path| -> Result<Vec<PathBuf>, BrowseError> {
         let entries = list_entries(reading, part, path)?.into_iter();

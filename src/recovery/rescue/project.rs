@@ -62,7 +62,7 @@ pub(crate) fn read(
         });
     Ok(found
         .inspect_err(|why| {
-            job.report(RecoveryVerdict::Partial, KIND, &attachment.name, format!("it was not started: {why}"))
+            job.report(RecoveryVerdict::Partial, KIND, &attachment.name, format!("the project was not started: {why}"))
         })
         .ok())
 }
@@ -80,12 +80,12 @@ pub(crate) fn read_attachment_file(
     Ok(bytes)
 }
 
-/// What `snapshot` has at `path`, if that lies in its sources.
+/// The kind of the entry at `path` in `snapshot`, if `path` is within its sources.
 pub(crate) fn kind_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<EntryKind> {
     Some(entry_in(context, snapshot, path)?.map_or(EntryKind::Dir, |entry| entry.kind))
 }
 
-/// The entry of `snapshot` at `path`, if that lies in its sources; the root has no entry.
+/// The entry of `snapshot` at `path`, if `path` is within its sources; the root has no entry.
 fn entry_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<Option<TreeEntry>> {
     snapshot.source_paths().iter().find(|source| path.starts_with(source))?;
     let (reading, path) =
@@ -104,14 +104,14 @@ pub(crate) fn report_unstarted(record: &ProjectRecord, job: &mut JobRecovery) {
         let subject = format!("the service {}", one.service());
         match &one.fault {
             Some(fault) => {
-                let why = format!("it {fault} before the backup, and is not started; repair or remove it");
+                let why = format!("it {fault} before the backup, and was not started; fix or remove it");
                 job.record_check(CheckRecord::required(subject, CheckResult::not_checked(why)));
             }
-            None => job.skip(subject, "it did not run at the backup; start it if it should"),
+            None => job.skip(subject, "it was not running at backup time; start it manually if needed"),
         }
     }
     for name in &record.orphans {
-        let why = "it was not created, because no compose file has its service";
+        let why = "the container was not created, because no compose file defines its service";
         job.add_finding(
             RecoveryFinding::new(RecoveryVerdict::Partial, KIND, name, why)
                 .with_cause(FindingCause::SystemSetup),
@@ -235,7 +235,7 @@ impl ProjectRescue {
                     RecoveryVerdict::Partial,
                     KIND,
                     &project.record.name,
-                    format!("nothing of it was changed: {why}"),
+                    format!("the project was not changed: {why}"),
                 );
             }
         }
@@ -255,20 +255,20 @@ impl ProjectRescue {
         }
         if let Some(unit) = supervisor(&self.record) {
             return Err(format!(
-                "{unit} would start it again while its files are restored; run `systemctl stop {unit}`, repeat this, and \
+                "{unit} would restart it while its files are restored; run `systemctl stop {unit}`, rerun this command, and \
                  start that unit again"
             ));
         }
         let runtime = self.runtime.filter(|_| !self.is_runtime_pending);
         let all = runtime.map_or(Ok(None), |runtime| runtime.containers(&[]))?.unwrap_or_default();
         let spared = self.layout.resolve_sharing(context, &self.record, part, &all)?;
-        let tell = |path: &PathBuf| format!("{}, which is shared, and stays as it is", path.display());
+        let tell = |path: &PathBuf| format!("{}, which is shared and is left unchanged", path.display());
         job.not_compared.extend(spared.iter().map(tell));
         let mounts = self.present.iter().flat_map(|one| &one.mounts);
         let added = mounts.filter(|mount| mount.kind == "volume" && self.record.path_of(mount).is_none());
         let added = added.filter(|mount| mount.source.starts_with(&self.record.name));
         job.not_compared.extend(added.map(|mount| {
-            format!("the volume {}, which the snapshot lacks, and which stays as it is", mount.source)
+            format!("the volume {}, which is not in the snapshot and is left unchanged", mount.source)
         }));
         let is_new = |file: &PathBuf| {
             file.file_stem().is_some_and(|stem| stem.as_encoded_bytes().ends_with(b"compose.override"))
@@ -277,7 +277,7 @@ impl ProjectRescue {
         self.overrides =
             self.present.iter().flat_map(|one| files_in_label(one, "config_files")).filter(is_new).collect();
         let tell = |file: &PathBuf| {
-            format!("{0}, which the snapshot lacks; it is renamed to {0}.replaced", file.display())
+            format!("{0}, which is not in the snapshot; it is renamed to {0}.replaced", file.display())
         };
         job.not_compared.extend(self.overrides.iter().map(tell));
         Ok(())
@@ -288,7 +288,7 @@ impl ProjectRescue {
         match self.start {
             ProjectMode::Refuse => {
                 let why =
-                    "it runs or has data on this machine, which may be newer; nothing of it was changed";
+                    "the project is running or has data on this machine, which may be newer; it was not changed";
                 return job.add_finding(
                     RecoveryFinding::new(RecoveryVerdict::Partial, KIND, &record.name, why)
                         .with_cause(FindingCause::ProjectExists),
@@ -301,7 +301,7 @@ impl ProjectRescue {
         if self.runtime.is_none() {
             let program = record.runtime.program();
             let why = format!(
-                "only its files are restored, for {program} does not answer; install and start it, and repeat this"
+                "only its files are restored, because {program} is not responding; install and start it, then rerun this command"
             );
             return tell(&record.name, why);
         }
@@ -324,12 +324,12 @@ impl ProjectRescue {
                 if has_file { "compose is not installed" } else { "its compose file was not on the machine" };
             tell(
                 &record.name,
-                format!("it was not started, because {why}; create its containers, and repeat this"),
+                format!("the project was not started, because {why}; create its containers, then rerun this command"),
             );
         }
         job.not_compared.extend(unknown);
         if !record.writable_paths().is_empty() && self.start != ProjectMode::Keep {
-            let why = "a rescue only starts its services; `lifeboat drill` reads their databases";
+            let why = "a rescue only starts its services; `lifeboat drill` checks their databases";
             job.skip(format!("the data files of {}", record.name), why);
         }
         report_unstarted(record, job);
@@ -343,7 +343,7 @@ impl ProjectRescue {
                 .all(|one| self.present.iter().any(|has| has.name == one.name))
     }
 
-    /// Whether the container `one` of this machine is used. Others are removed, and compose creates them again.
+    /// Whether the existing container `one` is reused. Others are removed, and compose creates them again.
     fn keeps(&self, one: &Container) -> bool {
         let is_other = |own: &Container| own.name == one.name && own.image_id != one.image_id;
         match self.start {
@@ -354,7 +354,7 @@ impl ProjectRescue {
         }
     }
 
-    /// Where the project's own data lie in snapshots. No other job may restore them, because its copy is from a
+    /// The snapshot paths of the project's own data. No other job may restore them, because its copy is from a
     /// different point in time. A project that is left alone keeps its compose files and the mounts beside them too.
     pub(crate) fn own_data(&self) -> Vec<PathBuf> {
         let (record, mut own) = (&self.record, self.layout.own.clone());
@@ -366,7 +366,7 @@ impl ProjectRescue {
         own
     }
 
-    /// Whether `path` only happens to lie in one of its folders.
+    /// Whether `path` is inside one of the project's folders without belonging to the project.
     pub(crate) fn merely_contains(&self, path: &Path) -> bool {
         self.record.saves_incidentally(path)
     }
@@ -392,7 +392,7 @@ fn warn_of_other_store(record: &ProjectRecord, store: &Path, job: &mut JobRecove
     let mut volumes = record.volumes.iter().filter(|saved| saved.volume.backing() == VolumeBacking::Runtime);
     if volumes.any(|saved| !Path::new(&saved.volume.path).starts_with(store)) {
         let why = format!(
-            "its volumes are restored to {}, but Docker's restored settings may name another place; correct \
+            "its volumes are restored to {}, but Docker's restored settings may specify another directory; correct \
              `data-root` in them before Docker restarts",
             store.display()
         );

@@ -65,7 +65,7 @@ pub struct JobRecovery {
     /// Data of the lost machine that no job backed up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_backed_up: Vec<String>,
-    /// How the machine has started, in a drill that boots.
+    /// The boot result, in a boot drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<BootResult>,
     /// The age of the newest data when the drill began.
@@ -224,7 +224,7 @@ pub enum FindingCause {
     ProjectExists,
     /// The database's programs are not on this machine.
     NotInstalled,
-    /// The dump is loaded with these options, once the rebuilt machine has started.
+    /// The dump is loaded with these options, once the rebuilt machine has booted.
     AfterBoot { snapshot: SnapshotId, options: String },
     /// The databases are loaded, but into the default tablespace.
     Tablespaces,
@@ -236,7 +236,7 @@ pub(crate) fn dump_check_name(dump: &str) -> String {
 }
 
 impl RecoveryFinding {
-    /// `Drill::conclude` gives it an owner and a date.
+    /// `RecoveryRecord::conclude` later assigns the owner and due date.
     pub fn new(
         verdict: RecoveryVerdict,
         check: &str,
@@ -338,9 +338,9 @@ impl JobRecovery {
 
     /// Records that files which match `patterns` were neither restored nor compared.
     pub(crate) fn exclude(&mut self, patterns: &[&str]) {
-        let whole = format!("what matches {}", patterns.join(" "));
+        let whole = format!("files that match {}", patterns.join(" "));
         if patterns.len() > PATTERNS_NAMED_MAX {
-            let short = format!("what matches {} patterns, which the report lists", patterns.len());
+            let short = format!("files that match {} patterns, which the report lists", patterns.len());
             self.abridged.insert(whole.clone(), short);
         }
         self.not_compared.extend((!patterns.is_empty()).then_some(whole));

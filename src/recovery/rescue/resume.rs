@@ -28,7 +28,7 @@ use crate::rescue::record::{FindingCause, JobRecovery, RecoveryFinding, Recovery
 use crate::rescue::state::{LoadedDumps, RestoredDatabases, loaded, partly_loaded};
 
 /// The databases of unfinished dumps in `snapshots` that need no loading: an earlier rescue has restored
-/// them, and they are not known to be gone.
+/// them, and they are not known to be missing.
 pub(crate) fn restored_databases(context: &RescueContext<'_>, snapshots: &[&Snapshot]) -> RestoredDatabases {
     let mut restored = partly_loaded(context.scratch);
     restored.retain(|(id, name), databases| {
@@ -157,7 +157,7 @@ impl<'a> TargetServer<'a> {
              nothing there was changed"
         );
         why.extend(is_known.then_some(" (an earlier rescue loaded a dump with this name)"));
-        why.extend((!lacking.is_empty()).then(|| format!("; the server lacks {}", lacking.join(", "))));
+        why.extend((!lacking.is_empty()).then(|| format!("; the server is missing {}", lacking.join(", "))));
         for finding in &mut job.findings {
             if let FindingCause::DatabaseExists { snapshot, absent } = &mut finding.problem
                 && *snapshot == self.snapshot.id
@@ -191,14 +191,14 @@ impl<'a> TargetServer<'a> {
                 job.compared.databases += u64::from(is_all);
                 job.compared.rows += again.rows;
                 let part = if only.is_empty() { "" } else { "a part of " };
-                let note = format!("{part}{check} of {} was loaded before, and compared again", job.name);
+                let note = format!("{part}{check} of {} was already loaded, and has been compared again", job.name);
                 return self.context.operator.note(&note);
             }
         };
         if !job.not_compared.contains(&check) {
             job.not_compared.push(check);
         }
-        let why = format!("it was loaded before, and {why}");
+        let why = format!("the dump was already loaded, and {why}");
         job.add_finding(
             RecoveryFinding::of_dump(RecoveryVerdict::Partial, &self.dump.name, why).with_cause(problem),
         );

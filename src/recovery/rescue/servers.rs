@@ -45,7 +45,7 @@ pub(crate) fn directories(
     Ok(found)
 }
 
-/// Whether `snapshot` has the data of a server in `dir`, from a time at which it did not run.
+/// Whether `snapshot` has a server's data in `dir` that was copied while the server was stopped.
 pub(crate) fn was_stopped(
     reading: &BrowseContext<'_>,
     snapshot: &Snapshot,

@@ -48,8 +48,8 @@ pub(crate) fn is_answer_id(id: &str) -> bool {
 /// Writes an answer to the inbox of a run.
 pub fn write_answer(inbox: &Path, answer: &OperatorAnswer) -> Result<(), SysError> {
     if !is_answer_id(&answer.id) {
-        let why = "an answer's id has letters, digits, - and _ only";
-        return Err(SysError::at("leave an answer in", inbox, Error::new(ErrorKind::InvalidInput, why)));
+        let why = "an answer id may contain only letters, digits, - and _";
+        return Err(SysError::at("write an answer to", inbox, Error::new(ErrorKind::InvalidInput, why)));
     }
     write_json(&inbox.join(format!("{}.json", answer.id)), answer)
 }
@@ -94,11 +94,11 @@ pub fn validate_answer(state: &RunState, answer: &OperatorAnswer) -> Result<(), 
         return Err("an answer needs the name of the person who gives it".into());
     }
     if answer.note.as_ref().is_some_and(|note| note.chars().count() > NOTE_MAX_CHARS) {
-        return Err(format!("a note has at most {NOTE_MAX_CHARS} characters"));
+        return Err(format!("a note may have at most {NOTE_MAX_CHARS} characters"));
     }
     if let Some((label, role)) = answer.slot.as_ref().filter(|(_, role)| *role < Role::Maintainer) {
         return Err(format!(
-            "{label} is a {role}'s key slot: answering needs a maintainer's or restorer's key"
+            "{label} is a {role}'s key slot: answering requires a maintainer's or restorer's key"
         ));
     }
     if answer.deed == OperatorAction::Abort {
@@ -129,13 +129,13 @@ pub fn validate_answer(state: &RunState, answer: &OperatorAnswer) -> Result<(), 
     };
     check_answer_kind(&asked.ask, answer, path)?;
     if !asked.ask.who.is_empty() && !asked.ask.who.contains(&answer.by) {
-        return Err(format!("{} is not among those who are asked: {}", answer.by, asked.ask.who.join(", ")));
+        return Err(format!("{} may not answer this step; it must be answered by: {}", answer.by, asked.ask.who.join(", ")));
     }
     let same = |other: &&OperatorAnswer| {
         other.by == answer.by || (answer.slot.is_some() && other.slot.as_ref() == answer.slot.as_ref())
     };
     if answer.deed == OperatorAction::Approve && asked.answers.iter().any(|other| same(&other)) {
-        return Err(format!("{} has answered already", answer.by));
+        return Err(format!("{} has already answered", answer.by));
     }
     Ok(())
 }
@@ -162,7 +162,7 @@ fn check_answer_kind(ask: &OperatorQuestion, answer: &OperatorAnswer, path: &str
             QuestionKind::Approval => "must be approved or refused",
             QuestionKind::Acknowledgement => "must be acknowledged",
             QuestionKind::Manual => "must be acknowledged when it is done, or reported as failed",
-            QuestionKind::Choice => "must be answered by a choice",
+            QuestionKind::Choice => "must be answered by choosing an option",
         };
         return Err(format!("step {path} {how}"));
     }
@@ -180,10 +180,10 @@ fn check_answer_kind(ask: &OperatorQuestion, answer: &OperatorAnswer, path: &str
         let has_note = answer.note.as_ref().is_some_and(|note| !note.trim().is_empty());
         match ask.evidence {
             EvidenceForm::Text if !has_note && answer.file.is_none() => {
-                return Err(format!("step {path} needs a note of what was seen"));
+                return Err(format!("step {path} requires a note that describes the result"));
             }
             EvidenceForm::File if answer.file.is_none() => {
-                return Err(format!("step {path} needs a file as evidence"));
+                return Err(format!("step {path} requires a file as evidence"));
             }
             _ => {}
         }

@@ -25,7 +25,7 @@ const GAP_MAX: u64 = 100;
 const NUMBER_MAX: u64 = 99_999_999;
 /// Maximum numbers to try when invalid claims have taken the names.
 const TRIES: u32 = 100;
-/// Claims fetched concurrently, since the last valid claim may lie behind many invalid ones.
+/// Claims fetched concurrently, since the last valid claim may be followed by many invalid ones.
 const CONCURRENCY: usize = 16;
 
 /// The claim of a run on its runbook.

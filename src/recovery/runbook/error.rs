@@ -15,7 +15,7 @@ pub enum RunbookError {
     /// The file cannot be used.
     #[error("the runbook {} {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     File { path: PathBuf, why: String },
-    #[error("the runbook {name} has mistakes, so it is not run")]
+    #[error("the runbook {name} has errors and cannot be run")]
     Invalid { name: String },
     #[error("no run matches {spec:?}")]
     NoRun { spec: String },
@@ -42,7 +42,7 @@ pub enum RunbookError {
     #[error(transparent)]
     Sys(#[from] SysError),
     /// The server cannot start.
-    #[error("cannot serve at {address}: {source}")]
+    #[error("cannot listen on {address}: {source}")]
     Serve { address: String, source: std::io::Error },
 }
 

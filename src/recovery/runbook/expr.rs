@@ -101,7 +101,7 @@ impl TextTemplate {
             .render_str(&self.text, Serde(scope))
             .map_err(|source| error(&self.text, &source))?;
         if rendered.len() > TEXT_MAX_BYTES {
-            Err(error_message(&self.text, "gives a text that is too long"))
+            Err(error_message(&self.text, "expands to text that is too long"))
         } else {
             Ok(rendered)
         }
@@ -145,7 +145,7 @@ impl BoolExpression {
         let compiled = environment.compile_expression(&self.text).map_err(fail)?;
         let value = compiled.eval(Serde(scope)).map_err(fail)?;
         bool::try_from(value.clone())
-            .map_err(|_| error_message(&self.text, format!("is neither true nor false but {value}")))
+            .map_err(|_| error_message(&self.text, format!("evaluates to {value}, not to true or false")))
     }
 
     /// Every name that the expression refers to.

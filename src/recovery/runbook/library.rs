@@ -74,7 +74,7 @@ pub fn load(path: &Path) -> Result<String, RunbookError> {
     let is_world_writable =
         std::fs::metadata(path).is_ok_and(|found| found.is_file() && found.mode() & 0o002 != 0);
     if is_world_writable {
-        return Err(refuse("can be written by anyone, so it is not used (see chmod o-w)"));
+        return Err(refuse("is world-writable, so it is not used (fix it with chmod o-w)"));
     }
     text_decode::text(&bytes).map_err(|why| refuse(&format!("cannot be read: {why}")))
 }
@@ -234,7 +234,7 @@ pub fn fetch(
     let found = evidence::get_trusted::<PublishedFile>(client, keyring, &key, Role::Restorer)?;
     let published = found.record.body;
     if published.name != name || published.version != wanted {
-        return Err(EvidenceError::Damaged { key: key.to_string(), what: "it is another runbook".into() });
+        return Err(EvidenceError::Damaged { key: key.to_string(), what: "it contains a different runbook".into() });
     }
     Ok(SignedRunbook { published, signer: found.signer.label, time: found.record.time })
 }

@@ -44,7 +44,7 @@ pub struct LinkGrant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LinkError {
     /// The link was not signed with this machine's key.
-    #[error("this link was not made on this machine, or was altered")]
+    #[error("this link was not created on this machine, or was altered")]
     Forged,
     #[error("this link has expired")]
     Expired,
@@ -59,7 +59,7 @@ fn read_key(path: &Path) -> Result<[u8; KEY_BYTES], SysError> {
         }
         std::thread::sleep(Duration::from_millis(25));
     }
-    let why = "it is not a key for links; remove it to have a new one made, which invalidates all links \
+    let why = "it is not a valid link signing key; remove it to generate a new one, which invalidates all links \
          sent so far";
     let bytes = read_bounded(path, 64)?;
     bytes.try_into().map_err(|_| SysError::at("use", path, Error::new(ErrorKind::InvalidData, why)))

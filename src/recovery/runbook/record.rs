@@ -113,8 +113,8 @@ impl OperatorAction {
             OperatorAction::Ack => "acknowledged",
             OperatorAction::Fail => "reported failure",
             OperatorAction::Choose => "chose",
-            OperatorAction::Done => "said it is done",
-            OperatorAction::Repeat => "said to repeat it",
+            OperatorAction::Done => "marked the step as done",
+            OperatorAction::Repeat => "asked to repeat the step",
             OperatorAction::Abort => "aborted the run",
         }
     }

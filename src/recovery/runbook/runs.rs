@@ -174,7 +174,7 @@ impl RunStore {
         let (mut journal, contents) = opened.map_err(|error| match error {
             JournalError::Busy { .. } => RunbookError::Busy {
                 what: format!(
-                    "another process is carrying out run {run}; watch it with `lifeboat runbook status \
+                    "another process is executing run {run}; watch it with `lifeboat runbook status \
                      {run} --watch`"
                 ),
             },

@@ -9,14 +9,14 @@ use crate::runbook::expr::is_name;
 use crate::runbook::model::{InputKind, Phase, SCHEMA};
 
 const ID: ValueKind = ValueKind::Checked("letters a-z, digits and _, beginning with a letter", |text| {
-    if is_name(text) { Ok(()) } else { Err(format!("`{text}` cannot be an id")) }
+    if is_name(text) { Ok(()) } else { Err(format!("`{text}` is not a valid id")) }
 });
 const TEMPLATE: ValueKind = ValueKind::Checked(
     "text, in which {{ inputs.NAME }}, {{ vars.NAME }}, {{ steps.ID.output }} are filled in",
     |_| Ok(()),
 );
 const TEMPLATES: ValueKind = ValueKind::CheckedList(
-    "a list of texts, such as [\"one\", \"two\"]; {{ … }} is filled in in each",
+    "a list of strings, such as [\"one\", \"two\"]; {{ … }} is expanded in each",
     |_| Ok(()),
 );
 const ARGUMENTS: ValueKind = ValueKind::Value(
@@ -25,7 +25,7 @@ const ARGUMENTS: ValueKind = ValueKind::Value(
 );
 const STEP: ValueKind = ValueKind::Checked("the id of another step of this runbook", |_| Ok(()));
 const STEPS: ValueKind =
-    ValueKind::CheckedList("a list of ids of steps, such as [\"declare\", \"restore\"]", |_| Ok(()));
+    ValueKind::CheckedList("a list of step ids, such as [\"declare\", \"restore\"]", |_| Ok(()));
 const EXPRESSION: ValueKind =
     ValueKind::Checked("a condition, such as \"inputs.site == 'north' and not steps.ping.failed\"", |_| {
         Ok(())
@@ -47,18 +47,18 @@ const ON_FAILURE: ValueKind =
         match value.as_str() {
             Some("halt" | "continue" | "rollback") => Ok(()),
             _ if sole_value(value, "step").is_some_and(DeValue::is_str) => Ok(()),
-            _ => Err("not understood".into()),
+            _ => Err("invalid value".into()),
         }
     });
 const DRILL: ValueKind = ValueKind::Value("\"run\" or \"skip\"", |value| match value.as_str() {
     Some("run" | "skip") => Ok(()),
-    _ => Err("not understood".into()),
+    _ => Err("invalid value".into()),
 });
 const NOTIFY_DRILL: ValueKind =
     ValueKind::Value("\"mark\", \"suppress\" or { redirect = [\"NAME\"] }", |value| match value.as_str() {
         Some("mark" | "run" | "suppress" | "skip") => Ok(()),
         _ if sole_value(value, "redirect").is_some() => Ok(()),
-        _ => Err("not understood".into()),
+        _ => Err("invalid value".into()),
     });
 
 /// The value of `key`, if `value` is a table with only this key.
@@ -75,17 +75,17 @@ pub const FILE: &[SchemaField] = &[
     field("rto", ValueKind::Duration, "The recovery time objective, for the report."),
     field("rpo", ValueKind::Duration, "The recovery point objective, for the report."),
     field("inputs", ValueKind::Named(INPUT), "Values that a run needs; scripts get them as INPUT_NAME."),
-    field("variables", ValueKind::Map, "Texts made from inputs; scripts get them as VAR_NAME."),
+    field("variables", ValueKind::Map, "Strings derived from inputs; scripts get them as VAR_NAME."),
     field(
         "secrets",
         ValueKind::Named(SECRET),
-        "Places of secrets. The secrets themselves are never written \
-         down.",
+        "Where each secret is read from. Secret values are never \
+         stored.",
     ),
     field(
         "outputs",
         ValueKind::Map,
-        "Values for a runbook that runs this one as a step; it gets them as \
+        "Values returned to a parent runbook that runs this one as a step, available there as \
          steps.ID.output.NAME.",
     ),
     field(
@@ -97,7 +97,7 @@ pub const FILE: &[SchemaField] = &[
 
 const INPUT: &[SchemaField] = &[
     field("type", ValueKind::Word(InputKind::WORDS), "The type (default: text)."),
-    field("choices", ValueKind::Texts, "The options, for the type choice."),
+    field("choices", ValueKind::Texts, "The allowed values, if the type is choice."),
     field(
         "default",
         ValueKind::Value("a value of that type", |_| Ok(())),
@@ -109,65 +109,65 @@ const INPUT: &[SchemaField] = &[
 /// Keys of `[secrets.NAME]`.
 const SECRET: &[SchemaField] = &[
     field("file", ValueKind::Text, "A file with the secret in its first line."),
-    field("variable", ValueKind::Text, "An environment variable of lifeboat."),
+    field("variable", ValueKind::Text, "A variable in lifeboat's environment."),
     field("command", ARGUMENTS, "A program that prints the secret."),
     field("credential", ValueKind::Text, "A file in systemd's $CREDENTIALS_DIRECTORY."),
 ];
 
 const STEP_COMMON: &[SchemaField] = &[
-    required("id", ID, "Its id, unique in the runbook."),
-    required("kind", ValueKind::Variant(KINDS), "The kind."),
-    field("title", ValueKind::Text, "Its title, which may use inputs (default: the id)."),
-    field("phase", ValueKind::Word(Phase::WORDS), "Its phase (default: that of the step before)."),
-    field("needs", STEPS, "Steps that must be done before; if one of them failed, this one is skipped."),
+    required("id", ID, "The step's id, unique in the runbook."),
+    required("kind", ValueKind::Variant(KINDS), "The kind of step."),
+    field("title", ValueKind::Text, "The step's title, which may use inputs (default: the id)."),
+    field("phase", ValueKind::Word(Phase::WORDS), "The step's phase (default: the previous step's)."),
+    field("needs", STEPS, "Steps that must finish first; if one of them failed, this one is skipped."),
     field("when", EXPRESSION, "A condition; the step is skipped if it is false."),
     field(
         "timeout",
         ValueKind::Duration,
         "How long one attempt may take, or how long people have to answer.",
     ),
-    field("retry", ValueKind::Table(RETRY), "Further attempts if one fails."),
+    field("retry", ValueKind::Table(RETRY), "How to retry the step if it fails."),
     field(
         "on_failure",
         ON_FAILURE,
-        "The reaction to the last failure: `halt` (the default) stops the run, which can be resumed; \
-         `continue` ignores it; `rollback` undoes all finished steps, last first, and ends the run; { step = \
+        "What happens if the last attempt fails: `halt` (the default) stops the run, which can be resumed; \
+         `continue` ignores the failure; `rollback` undoes all finished steps in reverse order and ends the run; { step = \
          \"ID\" } runs that step, then continues.",
     ),
     field(
         "rollback",
         STEP,
-        "The step that undoes it, run only in a rollback. If that step fails, the run halts instead of \
+        "The step that undoes this one, run only in a rollback. If that step fails, the run halts instead of \
          ending. A `runbook` step without this key is undone by the nested runbook's own rollback steps.",
     ),
     field(
         "idempotent",
         ValueKind::Bool,
-        "Whether it can safely be repeated after a crash that left unknown whether it was done. `command` \
-         steps, changing `http` steps and `database` steps with `replace` cannot unless this says so; all others can.",
+        "Whether the step is safe to repeat if a crash left its result unknown. The default is false for `command` \
+         steps, `http` steps that change state and `database` steps with `replace`, and true for all others.",
     ),
-    field("check", CONDITION, "Finds out whether it was done, if a crash left that unknown."),
-    field("drill", DRILL, "Whether a drill runs or skips it (default: run)."),
+    field("check", CONDITION, "Tests whether the step completed, if a crash left its result unknown."),
+    field("drill", DRILL, "A drill really runs this step unless this is `skip` (default: run)."),
 ];
 
 /// Keys of a step's `retry` table.
 const RETRY: &[SchemaField] = &[
-    required("count", ValueKind::Integer(0, 100), "Attempts beyond the first."),
-    field("backoff", ValueKind::Duration, "The wait before the second (default: 5s)."),
-    field("factor", ValueKind::Number(1.0, 10.0), "How much longer each further wait is (default: 2)."),
-    field("max", ValueKind::Duration, "The longest wait (default: 5m)."),
-    field("jitter", ValueKind::Number(0.0, 1.0), "The random part of each wait (default: 0.1)."),
+    required("count", ValueKind::Integer(0, 100), "The number of retries after the first attempt."),
+    field("backoff", ValueKind::Duration, "The delay before the first retry (default: 5s)."),
+    field("factor", ValueKind::Number(1.0, 10.0), "The multiplier for each further delay (default: 2)."),
+    field("max", ValueKind::Duration, "The maximum delay (default: 5m)."),
+    field("jitter", ValueKind::Number(0.0, 1.0), "The random fraction of each delay (default: 0.1)."),
 ];
 
 /// Keys of every step that waits for people.
 const ANSWER_POLICY: &[SchemaField] = &[
     field("who", TEMPLATES, "Who may answer, by name (default: anybody)."),
     field("notify", TEMPLATES, "Contacts, groups or channels that are notified that an answer is needed."),
-    field("escalate", STEP, "A step that runs if nobody answers within `timeout`, which then starts again."),
+    field("escalate", STEP, "A step that runs if nobody answers within `timeout`; the timeout then restarts."),
     field(
         "on_timeout",
-        ValueKind::Checked("\"fail\", \"proceed\" or, of choice, a value", |_| Ok(())),
-        "The reaction after that (default: fail).",
+        ValueKind::Checked("\"fail\", \"proceed\" or, in a `choice` step, an option", |_| Ok(())),
+        "What happens if nobody answers in time, after any escalation (default: fail).",
     ),
 ];
 
@@ -176,10 +176,10 @@ const NOTIFY: &[SchemaField] = &[
     required("message", TEMPLATE, "The text below the title."),
     field("severity", ValueKind::Word(EventSeverity::WORDS), "The severity (default: info)."),
     field("required", ValueKind::Bool, "Whether the step fails if nobody can be reached."),
-    field("acknowledge", ValueKind::Bool, "Whether somebody has to acknowledge it, within `timeout`."),
+    field("acknowledge", ValueKind::Bool, "Whether somebody has to acknowledge the message within `timeout`."),
     field("who", TEMPLATES, "Who may acknowledge, by name (default: anybody)."),
-    field("escalate", STEP, "A step that runs if nobody does; `timeout` then starts again."),
-    field("on_timeout", ValueKind::Word(&["fail", "proceed"]), "The reaction after that (default: fail)."),
+    field("escalate", STEP, "A step that runs if nobody acknowledges; `timeout` then restarts."),
+    field("on_timeout", ValueKind::Word(&["fail", "proceed"]), "What happens if nobody acknowledges (default: fail)."),
     field("drill", NOTIFY_DRILL, "In a drill messages are marked [DRILL], unless suppressed or redirected."),
 ];
 
@@ -188,7 +188,7 @@ const APPROVAL: &[SchemaField] = &[
     field(
         "quorum",
         ValueKind::Integer(1, 100),
-        "How many have to approve (default: 1). One refusal refuses.",
+        "The number of approvals required (default: 1). A single refusal fails the step.",
     ),
 ];
 
@@ -198,14 +198,14 @@ const PROGRAM: &[SchemaField] = &[
     field(
         "script",
         ValueKind::Text,
-        "A script instead. Nothing is filled in: inputs and variables come as INPUT_X and VAR_X.",
+        "A shell script, instead of `run`. Templates are not expanded: inputs and variables are passed as INPUT_X and VAR_X.",
     ),
-    field("shell", ValueKind::Text, "The shell for it (default: /bin/sh)."),
-    field("environment", ENVIRONMENT, "Further variables."),
+    field("shell", ValueKind::Text, "The shell that runs `script` (default: /bin/sh)."),
+    field("environment", ENVIRONMENT, "Additional environment variables."),
     field("directory", TEMPLATE, "The working directory."),
-    field("user", TEMPLATE, "The user that runs it; needs root."),
+    field("user", TEMPLATE, "The user that runs the program; requires root."),
     field("group", TEMPLATE, "The group (default: the one with the user's name)."),
-    field("stdin", TEMPLATE, "Its standard input."),
+    field("stdin", TEMPLATE, "The program's standard input."),
     field("success", ValueKind::Integers(0, 255), "Exit statuses that mean success (default: [0])."),
 ];
 
@@ -213,7 +213,7 @@ const PROGRAM: &[SchemaField] = &[
 const OUTPUT: &[SchemaField] = &[field(
     "output",
     ValueKind::Word(&["text", "json"]),
-    "The format of its output, which later steps get as steps.ID.output or steps.ID.output.FIELD.",
+    "The format of the step's output, which later steps get as steps.ID.output or steps.ID.output.FIELD.",
 )];
 
 const HTTP: &[SchemaField] = &[
@@ -226,19 +226,19 @@ const HTTP: &[SchemaField] = &[
     field("headers", ENVIRONMENT, "Headers."),
     field("body", TEMPLATE, "The body."),
     field("expect", ValueKind::Integers(100, 599), "Statuses that mean success (default: any 2xx)."),
-    field("contains", TEMPLATE, "Text that the answer must contain."),
+    field("contains", TEMPLATE, "Text that the response must contain."),
 ];
 
 /// Keys of a condition, used by `check` and `wait` steps and to test whether a step was done.
 const CONDITION_FIELDS: &[SchemaField] = &[
-    field("http", TEMPLATE, "A URL that answers as `expect` and `contains` say."),
-    field("tcp", TEMPLATE, "HOST:PORT where something listens."),
-    field("file", TEMPLATE, "The absolute path of something that exists."),
-    field("expression", EXPRESSION, "An expression such as those of `when`."),
+    field("http", TEMPLATE, "A URL whose response must match `expect` and `contains`."),
+    field("tcp", TEMPLATE, "A HOST:PORT that must accept connections."),
+    field("file", TEMPLATE, "An absolute path that must exist."),
+    field("expression", EXPRESSION, "An expression, in the same syntax as `when`."),
 ];
 
 const WAIT: &[SchemaField] = &[
-    field("for", ValueKind::Duration, "A fixed time."),
+    field("for", ValueKind::Duration, "A fixed time to wait."),
     field("until", CONDITION, "A condition to wait for, within `timeout`."),
     field("every", ValueKind::Duration, "The time between two checks (default: 5s)."),
 ];
@@ -263,35 +263,35 @@ const CHOICE: &[SchemaField] = &[
 ];
 
 const BACKUP: &[SchemaField] = &[
-    required("jobs", TEMPLATES, "Jobs of the configuration."),
-    field("tags", TEMPLATES, "Tags of the snapshots."),
+    required("jobs", TEMPLATES, "The names of configured jobs."),
+    field("tags", TEMPLATES, "Tags to add to the snapshots."),
     field("repository", TEMPLATE, "The repository (default: that of each job)."),
 ];
 
 const TRUSTED: SchemaField =
-    field("trusted", ValueKind::Bool, "Trust snapshots whose key was removed, as `--trusted`.");
+    field("trusted", ValueKind::Bool, "Trust snapshots whose key was removed, like `--trusted`.");
 
 const RESTORE: &[SchemaField] = &[
     field("snapshot", TEMPLATE, "A snapshot, named as on the command line (default: latest)."),
     field("path", TEMPLATE, "The path to restore (default: everything)."),
     field("target", TEMPLATE, "The directory to restore into; this or `in_place` is required."),
-    field("in_place", ValueKind::Bool, "Restore to the original place."),
+    field("in_place", ValueKind::Bool, "Restore to the original location."),
     field("verify", ValueKind::Bool, "Read everything back and compare it (default: true)."),
-    field("delete", ValueKind::Bool, "Remove files that the snapshot does not have."),
+    field("delete", ValueKind::Bool, "Remove files that are not in the snapshot."),
     TRUSTED,
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
 const RESCUE: &[SchemaField] = &[
     field("names", TEMPLATES, "Hosts, jobs or HOST/JOB, as in `lifeboat rescue` (default: every host)."),
-    field("before", TEMPLATE, "Take the newest snapshots until this time, such as that of an attack."),
-    required("target", TEMPLATE, "The directory that gets them; \"/\" is the running system."),
+    field("before", TEMPLATE, "Use the newest snapshots up to this time, such as the start of an attack."),
+    required("target", TEMPLATE, "The directory to restore into; \"/\" is the running system."),
     TRUSTED,
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
 const RECOVER: &[SchemaField] = &[
-    field("as_of", TEMPLATE, "What was forgotten until this time stays so (default: all comes back)."),
+    field("as_of", TEMPLATE, "Snapshots forgotten up to this time stay forgotten (default: recover all)."),
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
@@ -302,17 +302,17 @@ const DRILL_STEP: &[SchemaField] = &[
 
 const DATABASE: &[SchemaField] = &[
     field("snapshot", TEMPLATE, "A snapshot, named as on the command line (default: latest)."),
-    field("dump", TEMPLATE, "The dump, by its name in the job; may be left out if there is only one."),
+    field("dump", TEMPLATE, "The dump, by its name in the job; optional if there is only one."),
     field("only", TEMPLATES, "Only these databases of the dump."),
     field(
         "to",
         TEMPLATE,
         "The server or file, as in `lifeboat database restore` (default: the original one).",
     ),
-    field("at", TEMPLATE, "Recover a PostgreSQL cluster to this point in time, unless it is empty."),
-    field("as", TEMPLATE, "Load the one chosen database under this name, beside the live one."),
-    field("tables", TEMPLATES, "Only these tables of the one chosen database."),
-    field("accept", ValueKind::Bool, "Put a load with known errors in place; the command then exits with 3."),
+    field("at", TEMPLATE, "Recover a PostgreSQL cluster to this point in time, unless the value is empty."),
+    field("as", TEMPLATE, "Load the single selected database under this name, alongside the live one."),
+    field("tables", TEMPLATES, "Only these tables of the single selected database."),
+    field("accept", ValueKind::Bool, "Keep a database that loaded with known errors; the command exits with status 3."),
     field("replace", ValueKind::Bool, "Replace an existing database; engine `command` always needs it."),
     TRUSTED,
     field("dry_run", ValueKind::Bool, "Load nothing; `output.snapshot` is the snapshot that would be used."),
@@ -320,23 +320,23 @@ const DATABASE: &[SchemaField] = &[
 ];
 
 const PLAN: &[SchemaField] = &[
-    required("file", TEMPLATE, "The plan: its file, or its id; to build one, the plan file."),
+    required("file", TEMPLATE, "The path or id of a built plan; for `build`, the plan file."),
     field(
         "verb",
         ValueKind::Word(&["apply", "verify", "build"]),
         "The command (default: apply). A plan made by `build` is applied by a later step with file = \
          \"{{ steps.ID.output.id }}\".",
     ),
-    field("arguments", TEMPLATES, "Further arguments of `lifeboat plan`."),
+    field("arguments", TEMPLATES, "Additional arguments for `lifeboat plan`."),
 ];
 
 const PARALLEL: &[SchemaField] =
-    &[required("step", ValueKind::Nested, "Steps that run at once, as far as their `needs` allow.")];
+    &[required("step", ValueKind::Nested, "Steps that run in parallel, as far as their `needs` allow.")];
 
 /// Keys of `runbook` steps.
 const NESTED: &[SchemaField] = &[
-    required("runbook", ValueKind::Text, "The name of another runbook of the same directory."),
-    field("inputs", ValueKind::Map, "Its inputs."),
+    required("runbook", ValueKind::Text, "The name of another runbook in the same directory."),
+    field("inputs", ValueKind::Map, "The inputs for that runbook."),
 ];
 
 pub(crate) const KINDS: &[TableVariant] = &[
@@ -351,24 +351,24 @@ pub(crate) const KINDS: &[TableVariant] = &[
     variant("restore", "Restores from a snapshot.", &[RESTORE]),
     variant(
         "rescue",
-        "Restores and compares every job of lost hosts. Confirms by itself that this machine may be \
-         changed: put an approval before it. A drill rehearses it instead (`lifeboat drill`).",
+        "Restores and compares every job of lost hosts. Does not ask before this machine is \
+         changed, so put an approval step first. A drill runs `lifeboat drill` instead.",
         &[RESCUE],
     ),
     variant(
         "recover",
-        "Undoes an attack on the repository (`lifeboat recover --apply`), if its bucket keeps versions. The run goes \
-         on if a part is lost for good. A drill changes nothing.",
+        "Undoes an attack on the repository (`lifeboat recover --apply`), if its bucket is versioned. The run \
+         continues even if some data is permanently lost. A drill changes nothing.",
         &[RECOVER],
     ),
     variant(
         "drill",
-        "Restores into a sandbox, compares, and removes it again, in every mode.",
+        "Restores into a sandbox, compares the data, and removes the sandbox, in live runs and drills alike.",
         &[DRILL_STEP],
     ),
     variant("database", "Loads a database dump. A drill only shows the commands.", &[DATABASE]),
-    variant("plan", "Builds a restore plan, verifies that it still fits, or carries it out.", &[PLAN]),
-    variant("parallel", "Runs several steps at once.", &[PARALLEL]),
+    variant("plan", "Builds a restore plan, verifies that it is still valid, or applies it.", &[PLAN]),
+    variant("parallel", "Runs several steps in parallel.", &[PARALLEL]),
     variant("runbook", "Runs another runbook.", &[NESTED]),
     variant("choice", "Asks a person to choose.", &[CHOICE, ANSWER_POLICY]),
 ];
@@ -378,5 +378,5 @@ const CONDITION_HTTP: &[SchemaField] = &[
     field("method", ValueKind::Word(&["GET", "HEAD"]), "The method (default: GET)."),
     field("headers", ENVIRONMENT, "Headers."),
     field("expect", ValueKind::Integers(100, 599), "Statuses that mean success (default: any 2xx)."),
-    field("contains", TEMPLATE, "Text that the answer must contain."),
+    field("contains", TEMPLATE, "Text that the response must contain."),
 ];

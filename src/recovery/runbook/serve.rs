@@ -75,7 +75,7 @@ async fn handle_request(
                 refuses = body.split(|byte| *byte == b'&').any(|field| field == b"refuse=");
                 Some(note_of(&body))
             }
-            Err(_) => return page(StatusCode::PAYLOAD_TOO_LARGE, "That is too long", ""),
+            Err(_) => return page(StatusCode::PAYLOAD_TOO_LARGE, "The request is too large", ""),
         },
         _ => return page(StatusCode::METHOD_NOT_ALLOWED, "Not supported", ""),
     };
@@ -98,7 +98,7 @@ fn handle(
         }
         Ok(grant) => grant,
         Err(error) => {
-            let advice = "<p>Ask for a new one, or answer with <code>lifeboat runbook</code>.</p>";
+            let advice = "<p>Ask for a new link, or answer with <code>lifeboat runbook</code>.</p>";
             return page(StatusCode::FORBIDDEN, &error.to_string(), advice);
         }
     };
@@ -109,7 +109,7 @@ fn handle(
         }
     };
     if read.state.processed_answers.contains(&grant.id) {
-        return page(StatusCode::CONFLICT, "This link has been used", "<p>It works once.</p>");
+        return page(StatusCode::CONFLICT, "This link has been used", "<p>A link works only once.</p>");
     }
     let mut answer = OperatorAnswer::new(&grant.step, grant.deed, &grant.who, "link", now);
     (answer.id, answer.value) = (grant.id.clone(), grant.value.clone());
@@ -149,7 +149,7 @@ fn form(grant: &LinkGrant, state: &RunState) -> Response<Full<Bytes>> {
         OperatorAction::Refuse => "Refuse".to_owned(),
         OperatorAction::Fail => "It cannot be done".to_owned(),
         OperatorAction::Choose => format!("Choose: {}", grant.value.as_deref().unwrap_or_default()),
-        OperatorAction::Abort => "End the run".to_owned(),
+        OperatorAction::Abort => "Abort the run".to_owned(),
         _ => "Acknowledge".to_owned(),
     };
     let refuse = if grant.deed == OperatorAction::Approve {

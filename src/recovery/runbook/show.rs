@@ -93,7 +93,7 @@ fn branches(steps: &[&RunbookStep], indent: &str, text: &mut String) {
         match &step.on_failure {
             RunbookFailurePolicy::Halt => {}
             RunbookFailurePolicy::Continue => remarks.push("may fail".into()),
-            RunbookFailurePolicy::Rollback => remarks.push("undoes all if it fails".into()),
+            RunbookFailurePolicy::Rollback => remarks.push("rolls back if it fails".into()),
             RunbookFailurePolicy::Step(handler) => remarks.push(format!("{} if it fails", handler.name)),
         }
         let remarks = if remarks.is_empty() { String::new() } else { format!("  ({})", remarks.join("; ")) };

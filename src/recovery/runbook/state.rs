@@ -132,7 +132,7 @@ impl RunState {
     pub fn incomplete_steps(&self) -> Vec<String> {
         let sentence = |path: &String| {
             let why = self.steps.get(path)?.partial_success()?.incomplete_reason()?;
-            Some(format!("step {path} fell short: {why}"))
+            Some(format!("step {path} did not fully succeed: {why}"))
         };
         self.order.iter().filter_map(sentence).collect()
     }

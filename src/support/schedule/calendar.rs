@@ -37,14 +37,14 @@ impl CalendarSchedule {
         if text.starts_with(|c: char| c.is_ascii_digit() || c == '*' || c == '@') && !text.contains(':') {
             return Self::of_cron(&text);
         }
-        let (days, times) = text.split_once(' ').ok_or("it needs days and times")?;
+        let (days, times) = text.split_once(' ').ok_or("a schedule needs both days and times")?;
         let (date, cron_days) = match days {
             "daily" => ("*-*-*".to_owned(), "* * *".to_owned()),
             "monthly" => ("*-*-01".to_owned(), "1 * *".to_owned()),
             days => {
                 let number = |day| WEEK.iter().position(|known| *known == day).map(|at| at.to_string());
                 let numbers: Option<Vec<String>> = days.split(',').map(number).collect();
-                let numbers = numbers.ok_or_else(|| format!("`{days}` is not daily, monthly or weekdays"))?;
+                let numbers = numbers.ok_or_else(|| format!("`{days}` is not daily, monthly or a list of weekdays"))?;
 
                 (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")))
             }
@@ -65,7 +65,7 @@ impl CalendarSchedule {
     fn of_cron(text: &str) -> Result<Self, String> {
         let line = cron::normalise(text)?;
         let days = CronExpression::parse(&line)?;
-        let gap_days = days.gap_days().ok_or("that day never comes")?;
+        let gap_days = days.gap_days().ok_or("the cron expression matches no date")?;
         let gap_hours = if gap_days == 1 && days.hours.len() == 24 { 1 } else { gap_days * 24 };
         let times =
             days.hours.iter().flat_map(|hour| days.minutes.iter().map(|minute| (*hour, *minute))).collect();
@@ -84,7 +84,7 @@ impl CalendarSchedule {
     }
 
     /// The schedule of `forget` for a job with this backup schedule: weekly, unless there are several backups a day.
-    /// One run forgets only a limited number of snapshots, so a week of those would pile up.
+    /// One run forgets only a limited number of snapshots, so frequent backups would pile up over a week.
     pub fn forget_schedule(&self) -> &'static str {
         if self.times.len() > 1 { FORGET_DAILY } else { FORGET_WEEKLY }
     }

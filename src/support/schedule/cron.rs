@@ -67,7 +67,7 @@ impl CronExpression {
             && if self.matches_either_day { by_day || by_weekday } else { by_day && by_weekday }
     }
 
-    /// The most days from one day with a run to the next; `None` if it hardly ever runs.
+    /// The longest gap between runs, in days; `None` if it hardly ever runs.
     pub(crate) fn gap_days(&self) -> Option<u64> {
         // Dates fall on the same weekdays every 28 years.
         let span_days = if self.days.len() == 31 && self.months.len() == 12 { 14 } else { 29 * 366 };
@@ -108,7 +108,7 @@ fn values(field: &str, what: &str, least: u32, most: u32) -> Result<BTreeSet<u32
     };
     let items: Option<Vec<_>> = field.split(',').map(of_item).collect();
     Ok(items
-        .ok_or_else(|| format!("`{field}` is no valid {what} of a cron expression"))?
+        .ok_or_else(|| format!("`{field}` is not a valid {what} in a cron expression"))?
         .into_iter()
         .flatten()
         .collect())

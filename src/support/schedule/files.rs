@@ -28,7 +28,7 @@ const FILES: &str = include_str!("files.conf");
 const SYSTEM: &str = include_str!("system.conf");
 
 #[derive(Debug, thiserror::Error)]
-#[error("systemd and cron cannot be given the path {}: it is not printable text", escape::path(.0))]
+#[error("cannot use the path {} with systemd or cron: it is not printable text", escape::path(.0))]
 pub struct UnprintablePath(PathBuf);
 
 /// The program that starts the runs.

@@ -11,17 +11,17 @@ pub(crate) fn is_representable(path: &Path) -> bool {
     path.to_str().is_some_and(|text| !text.contains(char::is_control))
 }
 
-/// Any text as a unit's description, or as a comment. A backslash at the end would continue the line.
+/// Escapes text for a unit's description or a comment. A backslash at the end would continue the line.
 pub(crate) fn description(text: &str) -> String {
     escape::text(text).replace('\\', "\\\\").replace('%', "%%")
 }
 
-/// One word of a unit's setting; see systemd.syntax(7).
+/// Quotes one word of a unit's setting; see systemd.syntax(7).
 pub(crate) fn unit_word(word: &str) -> String {
     format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\"").replace('%', "%%"))
 }
 
-/// One argument of a unit's command, where `$` names a variable.
+/// Quotes one argument of a unit's command, where `$` names a variable.
 pub(crate) fn unit_argument(word: &str) -> String {
     unit_word(&word.replace('$', "$$"))
 }
@@ -35,7 +35,7 @@ pub(crate) fn unquote_unit_word(inside: &str) -> String {
     .collect()
 }
 
-/// One word of a command in a crontab. Cron ends the command at `%`, and treats a backslash before `%` or another
+/// Quotes one word of a crontab command. Cron ends the command at `%`, and treats a backslash before `%` or another
 /// backslash specially, so literal backslashes never appear there.
 pub fn cron_word(word: &str) -> String {
     let mut quoted = "'".to_owned();

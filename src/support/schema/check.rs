@@ -18,7 +18,7 @@ use crate::schema::{SchemaField, ValueKind, join_alternatives, lints};
 pub type TomlKey<'i> = Spanned<DeString<'i>>;
 pub type TomlValue<'i> = Spanned<DeValue<'i>>;
 
-/// Parses as much of the file as possible, and finds the errors and warnings that the schema alone can.
+/// Parses as much of the file as possible, and reports the errors and warnings that the schema alone can detect.
 pub fn parse<'s>(source: &'s str, fields: &[SchemaField]) -> (Spanned<DeTable<'s>>, Vec<Diagnostic>) {
     let (document, errors) = DeTable::parse_recoverable(source);
     if let Some(diagnostic) = unclosed(&errors) {
@@ -81,9 +81,9 @@ fn from_parse_error(error: &toml::de::Error) -> Diagnostic {
 /// correct on screen.
 fn explain(diagnostic: Diagnostic, source: &str) -> Diagnostic {
     let why = match source.get(diagnostic.span.start..).and_then(|rest| rest.chars().next()) {
-        Some('“' | '”' | '„' | '‘' | '’') => "this is a typographic quote; write \" or '",
+        Some('“' | '”' | '„' | '‘' | '’') => "this is a typographic quote; use \" or '",
         Some(c) if !c.is_ascii() && text_decode::is_blank(c) => {
-            "this is a non-breaking or invisible space; write a plain one"
+            "this is a non-breaking or invisible space; use a regular space"
         }
         _ => return diagnostic,
     };
@@ -193,14 +193,14 @@ impl SchemaChecker<'_, '_> {
         let name = key.get_ref().as_ref();
         if name.is_empty() || name.contains('/') || name.starts_with(['.', '-']) {
             let diagnostic = Diagnostic::at(key.span(), format!("a {sort} cannot be called `{name}`"));
-            let expected = "a name without a slash that begins neither with a dot nor with a dash";
+            let expected = "a name that contains no slash and does not begin with a dot or a dash";
             self.errors.push(diagnostic.expected(expected));
         }
         match value.get_ref().as_table() {
             Some(table) => self.table(table, fields, &format!("[{sort}.{name}]"), key.span()),
             None => {
                 let diagnostic = Diagnostic::at(value.span(), format!("`{sort}.{name}` must be a table"));
-                let expected = format!("[{sort}.NAME] with its keys on lines of their own");
+                let expected = format!("[{sort}.NAME] with its keys on separate lines");
                 self.errors.push(diagnostic.expected(expected));
             }
         }

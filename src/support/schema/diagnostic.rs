@@ -80,7 +80,7 @@ impl Diagnostic {
             Some((at, _)) => format!("…{}", &before[at..]),
             None => before,
         };
-        // Within one value, a password may contain blanks.
+        // Within one value, a password may contain whitespace.
         let value = password::redact(&source[start..end]);
         self.text = truncate(value.trim_end(), EXCERPT_MAX_CHARS);
         let rest = truncate(&password::redact_all(&(value + &source[end..line_end])), EXCERPT_MAX_CHARS);
@@ -117,7 +117,7 @@ impl Diagnostic {
 /// Prefixes of the parser's messages about unclosed brackets.
 pub(crate) const UNCLOSED: [&str; 2] = ["unclosed array", "unclosed inline table"];
 
-/// Adds lines and columns to the diagnostics and sorts them. Those beyond [`DIAGNOSTICS_MAX`] become one that says so, and
+/// Adds lines and columns to the diagnostics and sorts them. Those beyond [`DIAGNOSTICS_MAX`] are replaced by one note, and
 /// an unclosed bracket suppresses all the others.
 pub fn locate_and_sort(source: &str, mut diagnostics: Vec<Diagnostic>) -> Vec<Diagnostic> {
     let is_unclosed =
@@ -133,7 +133,7 @@ pub fn locate_and_sort(source: &str, mut diagnostics: Vec<Diagnostic>) -> Vec<Di
         if *count == DIAGNOSTICS_MAX + 1 {
             let last = Diagnostic::at(
                 diagnostic.span.clone(),
-                format!("there are more; {DIAGNOSTICS_MAX} are shown"),
+                format!("too many problems; only {DIAGNOSTICS_MAX} are shown"),
             );
             *diagnostic = Diagnostic { is_warning: diagnostic.is_warning, ..last };
         }
@@ -143,11 +143,11 @@ pub fn locate_and_sort(source: &str, mut diagnostics: Vec<Diagnostic>) -> Vec<Di
     diagnostics
 }
 
-/// `3 mistakes`, or `more than 100 mistakes`.
+/// `3 errors`, or `more than 100 errors`.
 pub fn count(diagnostics: &[Diagnostic]) -> String {
     match diagnostics.len() {
-        count @ ..=DIAGNOSTICS_MAX => format::counted(count as u64, "mistake", "mistakes"),
-        _ => format!("more than {DIAGNOSTICS_MAX} mistakes"),
+        count @ ..=DIAGNOSTICS_MAX => format::counted(count as u64, "error", "errors"),
+        _ => format!("more than {DIAGNOSTICS_MAX} errors"),
     }
 }
 

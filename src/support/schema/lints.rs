@@ -73,33 +73,33 @@ pub fn lint_value(name: &str, value: &str) -> Option<String> {
         return Some(format!("{value} means minutes; write {days}d for months, or {seconds}s for minutes"));
     }
     if is_among(LIMITS) && duration::parse(value).is_ok_and(|time| time.is_zero()) {
-        return Some(format!("{value} means no time at all, not \"no limit\"; write a long time for that"));
+        return Some(format!("{value} means a duration of zero, not \"no limit\"; use a long duration instead"));
     }
     if key == "exclude_larger_than" && size::parse(value) == Ok(0) {
-        return Some("0 would leave out every file, so it is taken as \"no limit\"; leave it out".into());
+        return Some("0 would exclude every file, so it is treated as \"no limit\"; remove the setting".into());
     }
     let bytes = value.parse::<u64>().ok().filter(|bytes| (1..BARE_BYTES_MIN).contains(bytes));
     bytes.filter(|_| is_among(SIZES)).map(|bytes| {
-        format!("{bytes} means bytes; write {bytes}K or {bytes}M for more, or {bytes}B for bytes")
+        format!("{bytes} means bytes; write {bytes}K or {bytes}M for larger units, or {bytes}B for bytes")
     })
 }
 
 /// The warning, if any, about a path or URL whose home directory has been expanded.
 pub fn lint_path(path: &str) -> Option<String> {
-    // The options of an address may be secret.
+    // A URL's options may be secret.
     let path = path.split('?').next().unwrap_or(path);
     if path.starts_with(text_decode::is_blank) {
         return Some(format!("the space before \"{path}\" is taken as part of the path; remove it"));
     }
     if let Some(user) = unknown_user(path) {
         return Some(format!(
-            "no user is called {user}, so {path} is taken as it stands; write out the path"
+            "there is no user {user}, so {path} is used literally; specify the full path"
         ));
     }
     // In the address of an SSH server, `~` does mean the home directory.
     let remote = SshAddress::parse(path).transpose().ok()?.map(|address| address.path);
     let name = placeholder(remote.as_deref().unwrap_or(path)).filter(|_| !path.starts_with("./"))?;
-    Some(format!("`{name}` in {path} is taken as it stands, and not replaced; write out what it stands for"))
+    Some(format!("`{name}` in {path} is used literally, not expanded; replace it with its value"))
 }
 
 /// Like [`lint_path`], for a path as written in a file, before expansion.

@@ -84,7 +84,7 @@ pub struct SchemaField {
 #[derive(Clone, Copy, Debug)]
 pub struct TableVariant {
     pub word: &'static str,
-    /// What an earlier release called it; accepted, but neither documented nor suggested.
+    /// The variant's name in an earlier release; accepted, but neither documented nor suggested.
     pub former_word: Option<&'static str>,
     /// The variant's description in the manual.
     pub help: &'static str,
@@ -128,8 +128,8 @@ impl ValueKind {
     /// Describes the type for the manual and for error messages.
     pub fn expected(self) -> String {
         match self {
-            ValueKind::Text => "text in quotes".into(),
-            ValueKind::Texts => "a list of texts, such as [\"one\", \"two\"]".into(),
+            ValueKind::Text => "a quoted string".into(),
+            ValueKind::Texts => "a list of strings, such as [\"one\", \"two\"]".into(),
             ValueKind::Path => "a path in quotes".into(),
             ValueKind::Paths => "a list of paths, such as [\"/etc\", \"/home\"]".into(),
             ValueKind::Checked(expected, _)
@@ -137,9 +137,9 @@ impl ValueKind {
             | ValueKind::Value(expected, _) => expected.into(),
             ValueKind::Word([only]) => format!("\"{only}\""),
             ValueKind::Word(words) => format!("one of {}", words.join(", ")),
-            ValueKind::Words(words) => format!("a list of some of {}", words.join(", ")),
-            ValueKind::Name(sorts) => format!("the name of a {} of this file", join_alternatives(sorts)),
-            ValueKind::Names(sorts) => format!("a list of names of {}s of this file", sorts.join("s, ")),
+            ValueKind::Words(words) => format!("a list of any of {}", words.join(", ")),
+            ValueKind::Name(sorts) => format!("the name of a {} in this file", join_alternatives(sorts)),
+            ValueKind::Names(sorts) => format!("a list of names of {}s in this file", sorts.join("s, ")),
             ValueKind::Bool => "true or false".into(),
             ValueKind::Integer(low, high) if high == i64::MAX => format!("a whole number, at least {low}"),
             ValueKind::Integer(low, high) => format!("a whole number from {low} to {high}"),
@@ -153,7 +153,7 @@ impl ValueKind {
             }
             ValueKind::Rules(_) => "a table, or a list of tables".into(),
             ValueKind::Named(_) => "tables, each with a unique name in its header".into(),
-            ValueKind::Map => "a table of texts, such as { LANG = \"C\" }".into(),
+            ValueKind::Map => "a table of strings, such as { LANG = \"C\" }".into(),
             ValueKind::Variant(variants) => {
                 format!("one of {}", variants.iter().map(|one| one.word).collect::<Vec<_>>().join(", "))
             }

@@ -31,7 +31,7 @@ pub fn items<'t, 'i>(value: &'t Spanned<DeValue<'i>>) -> &'t [Spanned<DeValue<'i
     }
 }
 
-/// Checks a pattern for files to include or leave out.
+/// Checks a pattern for files to include or exclude.
 pub fn pattern(text: &str) -> Result<(), String> {
     filter::check_pattern(text).map_err(|error| error.to_string())
 }
@@ -103,13 +103,13 @@ pub fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Dur
     lengths::parse(&text).map(Some).map_err(D::Error::custom)
 }
 
-/// A share such as `25%`.
+/// Parses a percentage such as `25%`.
 pub fn parse_percent(text: &str) -> Result<f64, String> {
-    const EXPECTED: &str = "a share is a percentage such as 25%";
+    const EXPECTED: &str = "expected a percentage such as 25%";
     let percent: f64 = text.strip_suffix('%').and_then(|text| text.trim().parse().ok()).ok_or(EXPECTED)?;
     if percent > 0.0 && percent <= 100.0 {
         Ok(percent)
     } else {
-        Err("a percentage is more than 0 and at most 100".into())
+        Err("a percentage must be greater than 0 and at most 100".into())
     }
 }

@@ -11,7 +11,7 @@ use crate::catalogue::SiteSnapshot;
 use crate::pages::layout::{self, DAY_AND_MINUTE, ROWS_MAX, calendar_href, link, local_time};
 use crate::request::{BrowseLocation, HtmlPage, PageRequest, PortalError};
 
-/// Months on one page. Those without a snapshot are left out.
+/// Maximum number of months on one page. Months without a snapshot are skipped.
 const MONTHS_MAX: usize = 6;
 
 struct SnapshotCalendar<'a> {
@@ -70,7 +70,7 @@ pub(crate) fn page<'a>(visit: &PageRequest<'a>, host: &'a str) -> Result<HtmlPag
     Ok(layout::full_page(visit, &title, &top, &body))
 }
 
-/// The class and the words for what is wrong with a snapshot. The worse class sorts first.
+/// The CSS class and label for a snapshot's problem. The more severe class sorts first.
 fn warning_tag(shown: &SiteSnapshot) -> Option<(&'static str, &'static str)> {
     shown
         .has_mass_change
@@ -86,7 +86,7 @@ impl SnapshotCalendar<'_> {
         }
     }
 
-    /// The newest first, without the first `skip`.
+    /// Renders the months, newest first, skipping the first `skip`.
     fn months(&self, skip: usize) -> String {
         let mut firsts: Vec<NaiveDate> = self.days.keys().rev().filter_map(|day| day.with_day(1)).collect();
         firsts.dedup();

@@ -49,7 +49,7 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
         &mut see,
     ) {
         Err(BrowseError::NotFound { .. }) => {
-            return show("<p>Neither this snapshot nor the one before has it.</p>");
+            return show("<p>This folder is in neither this snapshot nor the previous one.</p>");
         }
         summary => summary?,
     };
@@ -81,7 +81,7 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
             (count.saturating_sub(skip) > ROWS_MAX).then(|| at(skip + ROWS_MAX))
         ),
         note(
-            "A folder that was added or removed counts once. Changes of only times, owners or permissions are left out."
+            "A folder that was added or removed counts once. Changes that affect only times, owners or permissions are not shown."
         ),
     ))
 }

@@ -1,4 +1,4 @@
-//! The entries of a folder, a page at a time, with boxes to choose some for an archive.
+//! The entries of a folder, a page at a time, with checkboxes to select entries for an archive.
 
 use engine::base::hex::percent_encode;
 use engine::browse::archive::ArchiveOmissions;
@@ -27,8 +27,8 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
         PathTarget::Other(_) => return versions::page(visit, &spot),
         PathTarget::Missing => {
             let body = format!(
-                "<p>This snapshot does not have it. {}</p>",
-                link(&spot.href("versions"), "Which ones do?")
+                "<p>This snapshot does not contain this path. {}</p>",
+                link(&spot.href("versions"), "Show snapshots that do")
             );
             return Ok(HtmlPage {
                 status: StatusCode::NOT_FOUND,
@@ -57,7 +57,7 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     let mut body = layout::list_gaps(&gaps) + &listing(visit, &spot, &entries);
     if !is_whole {
         body.push_str(&format!(
-            "{}<form action=\"folder\" class=\"row\">{}<label>Go to names from <input name=\"from\"></label><button>Go</button></form>",
+            "{}<form action=\"folder\" class=\"row\">{}<label>Jump to name <input name=\"from\"></label><button>Go</button></form>",
             layout::pager(previous, next),
             layout::fields(&spot),
         ));
@@ -95,13 +95,13 @@ fn listing(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>, entries: &[TreeEn
     let mut table =
         layout::table(&["Name", "Size", "Modified", ""], entries.iter().map(|entry| row(visit, spot, entry)));
     table.extend(
-        (!is_counted).then(|| note("Sizes shown as … are not counted yet. Load the page again to see them.")),
+        (!is_counted).then(|| note("Sizes shown as … are not calculated yet. Reload the page to see them.")),
     );
     if !visit.can_download() {
         return table;
     }
     format!(
-        "<form method=\"post\" action=\"download\">{}<p class=\"row\"><span>Download the whole folder, or what you tick:</span>\
+        "<form method=\"post\" action=\"download\">{}<p class=\"row\"><span>Download the whole folder, or the selected entries:</span>\
          <span><button name=\"as\" value=\"zip\">As zip</button> <button name=\"as\" value=\"tar\">As tar</button></span></p>{table}</form>",
         layout::fields(spot),
     )

@@ -1,6 +1,6 @@
 //! What makes a host's backups grow: a column for each day, and a bar for each folder.
 //!
-//! Data counts as new if the host's snapshots since just before the period lack it. Other hosts are not looked at: that
+//! Data counts as new if the host's snapshots since just before the period lack it. Other hosts are ignored: that
 //! would take long, and reveal other hosts' data to the visitor of a share.
 
 use std::cmp::Reverse;
@@ -29,7 +29,7 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     let end = &spot.shown.snapshot;
     let mut own: Vec<&SiteSnapshot> =
         visit.catalogue.of_host(&spot.shown.host).take_while(|one| one.snapshot.id != end.id).collect();
-    // The first backup is no growth, and would dwarf the others.
+    // The first backup does not count as growth, and would dwarf the others.
     let begin = own.partition_point(|one| {
         one.snapshot.time.seconds <= end.time.seconds.saturating_sub(days * DAY_SECONDS)
     });
@@ -48,7 +48,7 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
         bars(&spot, &found, days),
         columns(&spot, &found, period),
         note(
-            "New data before compression, up to this snapshot. A copied or renamed file adds nothing, and a large one only the parts that have changed."
+            "New data before compression, up to this snapshot. A copied or renamed file adds nothing, and a large file adds only its changed parts."
         ),
     );
     Ok(layout::location_page(visit, &spot, "growth", &body))

@@ -19,7 +19,7 @@ use hyper::StatusCode;
 use crate::query::hidden;
 use crate::request::{BrowseLocation, HtmlPage, NO_CONTENTS, PageRequest, PathTarget};
 
-/// The rows of one page.
+/// Maximum number of rows on one page.
 pub(crate) const ROWS_MAX: usize = 200;
 const FAILED: &str = "its backup failed, wholly or in part";
 pub(crate) const MINUTE: &str = "%Y-%m-%d %H:%M";
@@ -37,7 +37,7 @@ pub(crate) fn name(bytes: &[u8]) -> String {
     format!("<bdi>{}</bdi>", escape(&text::escape::bytes(bytes)))
 }
 
-/// `path` as HTML, from the folder `top` on.
+/// `path` as HTML, relative to the folder `top`.
 pub(crate) fn name_below(path: &SnapPath, top: &SnapPath) -> String {
     let rest = path.below(top).filter(|rest| !rest.is_root());
     name(&rest.as_ref().unwrap_or(path).to_bytes()[1..])
@@ -60,7 +60,7 @@ pub(crate) fn warning(text: &str) -> String {
     format!("<p class=\"todo warn\">{}</p>", escape(text))
 }
 
-/// Warns that a result lacks what could not be read, and notes the damage.
+/// Warns that a result is incomplete because of unreadable folders, and records the damage.
 pub(crate) fn damage_warning(visit: &PageRequest<'_>, unreadable: &UnreadableDirs) -> String {
     let Some(first) = unreadable.reasons.first() else { return String::new() };
     visit.damage.replace(Some(first.clone()));
@@ -70,7 +70,7 @@ pub(crate) fn damage_warning(visit: &PageRequest<'_>, unreadable: &UnreadableDir
     ))
 }
 
-/// Adds what `spot` lacks although its tree does not say so. `name` is its path among the gaps.
+/// Adds to `gaps` the missing data at `spot` that its tree does not record. `name` is the path to report it under.
 pub(crate) fn gaps_at(
     spot: &BrowseLocation<'_>,
     name: &[u8],
@@ -120,7 +120,7 @@ pub(crate) fn bar(class: &str, value: u64, most: u64) -> String {
     )
 }
 
-/// Links to the rows before and after these, by their addresses.
+/// Links to the previous and next page of rows, given their URLs.
 pub(crate) fn pager(previous: Option<String>, next: Option<String>) -> String {
     let [previous, next] = [(previous, "← Previous"), (next, "Next →")]
         .map(|(href, text)| href.map(|href| link(&href, text)).unwrap_or_default());
@@ -211,7 +211,7 @@ pub(crate) fn restore_command(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>
     let (words, place) = match visit.resolve(spot) {
         Ok(PathTarget::Missing) | Err(_) => return String::new(),
         Ok(PathTarget::Other(entry)) if entry.is_disk() => ("onto a disk", "--to-device DEVICE"),
-        // Dumps and the state of the system never were files on the host.
+        // Dumps and the state of the system were never files on the host.
         _ if path.names().first().is_some_and(|top| top == DIRECTORY.as_bytes()) => {
             ("into a folder", "--target DIR")
         }
@@ -224,7 +224,7 @@ pub(crate) fn restore_command(visit: &PageRequest<'_>, spot: &BrowseLocation<'_>
         visit.site.options.command_options
     );
     format!(
-        "<h2>Restore {words}</h2><p>On {}, this brings back what was saved of {} on {}, and replaces files that have changed since:</p><pre>{}</pre>\n",
+        "<h2>Restore {words}</h2><p>On {}, this restores {} as saved on {}, and replaces files that have changed since:</p><pre>{}</pre>\n",
         escape(&spot.shown.host),
         name(&path.to_bytes()),
         local_time(spot.shown.snapshot.time, DAY_AND_MINUTE),
@@ -247,7 +247,7 @@ pub(crate) fn full_page(visit: &PageRequest<'_>, title: &str, top: &str, body: &
         .expires()
         .map(|end| format!(" The link expires on {}.", local_time(end, DAY_AND_MINUTE)));
     let foot = note(&format!(
-        "Times are the server's, now UTC{}.{}",
+        "Times are in the server's time zone, currently UTC{}.{}",
         Local::now().format("%:z"),
         expires.unwrap_or_default()
     ));

@@ -1,4 +1,4 @@
-//! Finds names below a folder in all snapshots of its host, because a lost file is not in the newest.
+//! Finds names below a folder in all snapshots of its host, because a lost file is not in the newest snapshot.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
     let typed = visit.query.text("q").trim().rsplit('/').find(|name| !name.is_empty());
     let typed = typed
         .filter(|name| name.len() <= TYPED_MAX_BYTES)
-        .ok_or(PortalError::Message(StatusCode::BAD_REQUEST, "Type a part of a name."))?;
+        .ok_or(PortalError::Message(StatusCode::BAD_REQUEST, "Enter part of a name."))?;
     let snapshots: Vec<Snapshot> =
         visit.catalogue.of_host(&spot.shown.host).rev().map(|one| one.snapshot.clone()).collect();
     let options = FindOptions {
@@ -47,10 +47,10 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
             format::counted(report.snapshots, "snapshot", "snapshots"),
         ),
         Err(BrowseError::Interrupted) if found.len() > ROWS_MAX => warning(
-            "There are more matches than these. Type more of the name, or search in a smaller folder.",
+            "There are more matches than shown. Type more of the name, or search in a smaller folder.",
         ),
         Err(BrowseError::Interrupted) => {
-            warning("The search ran out of time, so there may be more. Search in a smaller folder.")
+            warning("The search timed out, so there may be more matches. Search in a smaller folder.")
         }
         Err(error) => return Err(error.into()),
     };

@@ -27,7 +27,7 @@ pub(crate) fn page(visit: &PageRequest<'_>) -> HtmlPage {
         for host in hosts(&health) {
             saved.remove(host.name);
         }
-        heading = "Hosts that are not watched";
+        heading = "Hosts that are not monitored";
     } else if visit.site.skips_health() {
         body.push_str(
             "<p>To see the status of the hosts here, run <code>lifeboat status --refresh</code> once.</p>",

@@ -1,4 +1,4 @@
-//! One file: as the chosen snapshot has it, and each version with the day on which it was first saved.
+//! The page for one file: its state in the chosen snapshot, and each version with the day it was first saved.
 
 use engine::browse::history::{PathVersion, VersionChange, history};
 use engine::browse::row::kind_word;
@@ -23,7 +23,7 @@ pub(crate) fn page<'a>(visit: &PageRequest<'a>, spot: &BrowseLocation<'a>) -> Re
             entry
                 .fault
                 .iter()
-                .map(|why| layout::warning(&format!("It is incomplete: {why}.")))
+                .map(|why| layout::warning(&format!("This file is incomplete: {why}.")))
                 .collect::<String>(),
         ),
         PathTarget::Other(entry) => format!(
@@ -33,7 +33,7 @@ pub(crate) fn page<'a>(visit: &PageRequest<'a>, spot: &BrowseLocation<'a>) -> Re
         PathTarget::Folder { .. } => {
             format!("<p>In this snapshot it is a {}.</p>", link(&spot.href("folder"), "folder"))
         }
-        PathTarget::Missing => "<p>This snapshot does not have it.</p>".into(),
+        PathTarget::Missing => "<p>This snapshot does not contain this path.</p>".into(),
     };
     let count = found.versions.len();
     let skip = visit.query.text("skip").parse().unwrap_or(0).min(count);
@@ -44,7 +44,7 @@ pub(crate) fn page<'a>(visit: &PageRequest<'a>, spot: &BrowseLocation<'a>) -> Re
         "<h2>Versions</h2>{}{}{}",
         layout::damage_warning(visit, &found.unreadable),
         if count == 0 {
-            "<p>None was found.</p>".into()
+            "<p>No versions were found.</p>".into()
         } else {
             layout::table(&["First saved", "Size", "Modified", ""], rows)
         },
@@ -75,7 +75,7 @@ fn row(visit: &PageRequest<'_>, chosen: &BrowseLocation<'_>, version: &PathVersi
         return Some(vec![format!("{when} {tag}"), String::new(), String::new(), String::new()]);
     };
     let until = (version.snapshots > 1)
-        .then(|| format!("<small>the same until {}</small>", local_time(version.last.1, DAY_AND_MINUTE)));
+        .then(|| format!("<small>unchanged until {}</small>", local_time(version.last.1, DAY_AND_MINUTE)));
     let (page, size, action) = match entry.kind {
         EntryKind::File => ("versions", format::size(entry.size), layout::download_link(visit, &spot)),
         kind => ("folder", kind_word(kind).into(), String::new()),

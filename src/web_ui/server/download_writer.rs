@@ -1,4 +1,4 @@
-//! Where a download is written. Its response begins only with the second piece, so that an early failure can still be
+//! The writer for a download. The response begins only with the second piece, so that an early failure can still be
 //! explained on a page, and a small file needs no transfer slot.
 
 use std::io::{self, Write};
@@ -13,7 +13,7 @@ use crate::transfer::{ActiveDownloads, DownloadSender};
 /// An odd size, so that a truncated tar archive rarely ends on a block boundary.
 const PIECE_BYTES: usize = (512 << 10) + 1;
 
-/// The connection that waits for the head of its response.
+/// A connection that is waiting for its response headers.
 pub(crate) struct Responder {
     pub reply: oneshot::Sender<PortalResponse>,
     pub _permit: OwnedSemaphorePermit,
@@ -67,10 +67,10 @@ impl<'a> DownloadWriter<'a> {
         Ok(self.written_bytes)
     }
 
-    /// An archive gets its last piece, so that it ends inside the member that could not be read.
+    /// Sends an archive's last piece, so that the archive ends inside the member that could not be read.
     pub(crate) fn abort(mut self) {
         if let Some(transfer) = self.transfer.as_mut().filter(|_| self.download.length_bytes().is_none()) {
-            // The client may be what has failed.
+            // Ignore errors: the client may have caused the abort.
             let _ = transfer.send(self.piece);
         }
     }
@@ -82,7 +82,7 @@ impl<'a> DownloadWriter<'a> {
                 let (transfer, streamed) = self
                     .transfers
                     .begin()
-                    .ok_or_else(|| io::Error::other("too many downloads are under way"))?;
+                    .ok_or_else(|| io::Error::other("too many downloads are in progress"))?;
                 let head = response::attachment(self.download, Either::Right(streamed));
                 self.caller.take().map(|caller| caller.respond(head)).transpose()?;
                 unbegun.insert(transfer)

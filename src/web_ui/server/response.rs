@@ -1,4 +1,4 @@
-//! The three kinds of response, and the headers that keep a browser from running or keeping any of them.
+//! The three kinds of response, and the headers that prevent a browser from executing or caching them.
 
 use std::sync::LazyLock;
 

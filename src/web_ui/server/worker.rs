@@ -49,7 +49,7 @@ impl RequestHandler<'_> {
             Ok(Err(page)) => response::page(page),
             Err(refusal) => response::page(pages::error_page(self.site, &refusal)),
         };
-        // The visitor may have left.
+        // The client may have disconnected.
         let _ = caller.respond(answer);
     }
 
@@ -75,7 +75,7 @@ impl RequestHandler<'_> {
             Err(refusal @ PortalError::Unreadable(unread, _)) => (unread.reason.clone(), refusal),
             Err(refusal) => ("the snapshot was forgotten and pruned".to_owned(), refusal),
         };
-        log(&format!("broken off: {why}"));
+        log(&format!("aborted: {why}"));
         match writer.caller.take() {
             Some(caller) => drop(caller.respond(response::page(pages::error_page(self.site, refusal)))),
             None => writer.abort(),

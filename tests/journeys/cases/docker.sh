@@ -68,7 +68,7 @@ is_healthy() { [ "$(on "docker inspect --format '{{.State.Status}} {{.State.Heal
 
 after_restart() {
   # Only a project is created again. The other container must be named, and find its volume.
-  grep -q 'NOT brought back.*container notes' "$work/output" || fail "the rescue has not named the container from \`docker run\`"
+  grep -q 'NOT restored, because no job backed it up.*container notes' "$work/output" || fail "the rescue has not named the container from \`docker run\`"
   run_notes
   wait_for "the notes" get :8081/
   wait_for "the shop to be healthy" is_healthy

@@ -39,9 +39,9 @@ before_loss() { typed 'lifeboat ls latest:/.lifeboat/databases/sqlite'; }
 # A server is given up. The rest is still saved, its last dump stays, and `setup` says what to delete.
 after_resuming() {
   on 'systemctl stop mariadb.socket mariadb; lifeboat backup files && exit 1 || test $? = 3
-    { lifeboat setup --yes 2>&1 || test $? = 3; } | grep "where none runs"; systemctl start mariadb'
+    { lifeboat setup --yes 2>&1 || test $? = 3; } | grep "where none is running"; systemctl start mariadb'
   typed 'lifeboat forget --keep-last 1 --dry-run'
-  grep 'the newest complete one' "$work/output"
+  grep 'the newest complete snapshot' "$work/output"
   on 'lifeboat rescue --target / --dry-run 2>&1 || :' | tee "$work/output"
   tr -s ' \n' ' ' <"$work/output" | grep -q 'newer than its last dump'
   typed 'lifeboat backup files'

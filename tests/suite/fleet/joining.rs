@@ -119,7 +119,7 @@ fn the_line_about_a_thief_is_true_of_the_key_that_is_kept() {
         fleet.ends(host, "+0d", "backup files --identity ../identity", 0);
         let read = crate::program::finish(fleet.command(host, "+0d", "dump latest --output out.tar"));
         let status = crate::program::finish(fleet.command(host, "+0d", "status")).stdout;
-        let said = status.contains("A thief of this machine could read the backups of all hosts");
+        let said = status.contains("An attacker on this machine could read the backups of all hosts");
         assert_eq!((read.status != Some(12), said), (reads, reads), "{status} {read:?}");
         assert!(status.contains("delete them") && status.contains("lifeboat man fleet"), "{status}");
     }

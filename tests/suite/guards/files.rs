@@ -343,7 +343,7 @@ fn a_runbook_says_what_its_restore_left_out() {
     let run = enter(&scene, Runbook, PLAIN);
     let report = scene.run(&["runbook", "report", "latest"]).stdout;
     assert!(run.status == Some(3) && run.stderr.contains("/tool: restored without setuid"), "{run:?}");
-    assert!(report.contains("fell short") && !report.contains("could not be read"), "{report}");
+    assert!(report.contains("did not fully succeed") && !report.contains("could not be read"), "{report}");
 }
 
 #[test]

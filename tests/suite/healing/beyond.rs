@@ -163,7 +163,7 @@ fn a_disk_that_spoils_what_is_written_does_not_get_to_replace_a_mendable_pack() 
     for url in [sshd.url("sftp", &disk.0, "admin"), "disk".into()] {
         site.configure(&format!("url = '{url}'"));
         let run = site.run("repair");
-        assert!(run.status == Some(4) && run.stderr.contains("other bytes"), "{run:?}");
+        assert!(run.status == Some(4) && run.stderr.contains("data read back"), "{run:?}");
     }
     expect_every_byte(&site);
 }

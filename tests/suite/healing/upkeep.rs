@@ -74,7 +74,7 @@ fn an_older_release_backs_up_restores_and_prunes_and_nothing_comes_back() {
     site.ok(&format!("restore latest@new2:{} --target back", site.sandbox.path("more").display()));
     assert!(objects_below(&site.sandbox.path("back")) == files);
     let said = expect_every_byte(&site);
-    assert!(!said.replace("warning: not run as root", "").contains("warning"), "{said}");
+    assert!(!said.replace("warning: not running as root", "").contains("warning"), "{said}");
 }
 
 #[test]
@@ -140,8 +140,8 @@ fn status_and_monitors_count_what_readers_and_the_scheduled_check_have_mended() 
     zero(&site, largest("wal/"), 3);
     zero(&site, largest("packs/"), 3);
     site.run_on("host", &format!("{} {} segment", super::FETCH, super::SEGMENT));
-    shows("host", "status", "1 object has needed mending");
-    shows("host", "schedule run check-main", "has been mended");
+    shows("host", "status", "1 object has needed repair");
+    shows("host", "schedule run check-main", "has been repaired");
     expect_sound(&site);
     shows("host", "monitor nagios", "mended=2");
     shows("host", "monitor prometheus", "lifeboat_repository_mended_objects{repository=\"main\"} 2");
@@ -187,7 +187,7 @@ fn behind_serve_a_writer_adds_side_files_and_a_role_that_cannot_write_back_says_
     zero(&site, &format!("parity/{}", largest("wal/")), 1);
     fs::remove_file(site.sandbox.path("one").join(largest("packs/0"))).unwrap();
     let run = site.run("repair");
-    assert!(run.status == Some(4) && run.stderr.contains("a login that has all rights"), "{run:?}");
+    assert!(run.status == Some(4) && run.stderr.contains("credentials with full permissions"), "{run:?}");
     assert_eq!(run.stdout.matches("not repaired").count(), 1, "{run:?}");
 }
 
@@ -227,7 +227,7 @@ fn rescue_and_drill_end_well_on_spares_alone_and_a_full_disk_can_still_be_pruned
         objects_below(&site.sandbox.path("one")).into_keys().filter(|key| !FIXTURE.objects.contains_key(key));
     for key in new.filter(|key| key.starts_with("snapshots/") || key.starts_with("packs/0")) {
         fs::remove_file(site.sandbox.path("one").join(key)).unwrap();
-        assert!(site.run("prune").stderr.contains("can be mended"));
+        assert!(site.run("prune").stderr.contains("can be repaired"));
     }
     site.ok(&format!("forget {}", snapshots(&site, "new1")[0]));
     site.ok("prune --delete-only");
@@ -288,7 +288,7 @@ fn a_bad_sector_on_one_replica_is_mended_and_counted_whichever_is_read() {
             format!("[[repository.main.replica]]\nname = 'two'\nurl = 'two'\nweight = {}", 1 - weight);
         site.configure(&format!("url = 'one'\nreplica_weight = {weight}\n{second}"));
         site.ok(line);
-        assert!(site.run_on("new", "status").stdout.contains("1 object has needed mending"), "{line}");
+        assert!(site.run_on("new", "status").stdout.contains("1 object has needed repair"), "{line}");
         expect_sound(&site);
     }
 }

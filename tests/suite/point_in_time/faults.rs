@@ -107,14 +107,14 @@ fn a_backup_notices_an_archiver_that_fails_it_and_a_failed_setup_changes_nothing
     fs::write(&file, fs::read_to_string(&file).unwrap() + &stores).unwrap();
     let named = |status: i32, words: &[&str]| pg.ends(status, &[words, &["--repo", "r"]].concat());
     named(0, &["replica", "sync", "second"]);
-    assert!(named(3, &["backup", "db"]).stderr.contains("does not store the log in"));
-    assert!(named(5, &["status"]).stdout.contains("does not store the log in"));
+    assert!(named(3, &["backup", "db"]).stderr.contains("does not store WAL in"));
+    assert!(named(5, &["status"]).stdout.contains("does not store WAL in"));
 
     // The server's account may not write the new replica yet.
     let before = fs::read(pg.data().join("lifeboat/lifeboat.toml")).unwrap();
     let refused = named(1, &["wal", "setup", "--apply"]);
     assert_eq!(fs::read(pg.data().join("lifeboat/lifeboat.toml")).unwrap(), before);
-    let advice = refused.stderr.split_once("write the repository: ").expect(&refused.stderr).1;
+    let advice = refused.stderr.split_once("write to the repository: ").expect(&refused.stderr).1;
     assert!(Command::new("sh").args(["-c", advice]).status().unwrap().success(), "{advice}");
     named(0, &["wal", "setup", "--apply"]);
     named(0, &["backup", "db"]);
@@ -137,7 +137,7 @@ fn a_server_that_was_rolled_back_is_not_mixed_with_its_lost_future() {
     pg.start();
     assert!(pg.ends(1, &["wal", "setup"]).stderr.contains("another server's WAL"));
     assert!(pg.ends(3, &["backup", "db"]).stderr.contains("another server's WAL"));
-    assert!(pg.ends(5, &["status"]).stdout.contains("another server's"));
+    assert!(pg.ends(5, &["status"]).stdout.contains("another server"));
     pg.refuses(&["--at", "latest"], 2, "without --at");
 
     // As the guide says.

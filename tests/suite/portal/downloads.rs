@@ -70,7 +70,7 @@ fn wherever_the_damage_is_no_download_looks_complete() {
         }
         portal.interrupt();
         assert_eq!(
-            (portal.exit_status(), portal.log().matches("broken off").count()),
+            (portal.exit_status(), portal.log().matches(": aborted").count()),
             (Some(4), 3),
             "{}",
             portal.log()
@@ -120,7 +120,7 @@ fn downloads_outlast_a_prune_and_a_new_key_but_not_the_end_of_the_command() {
     assert!(cut.body().is_err());
     let log = portal.log();
     assert_eq!(
-        [": begun", ": sent ", ": broken off"].map(|what| log.matches(what).count()),
+        [": begun", ": sent ", ": aborted"].map(|what| log.matches(what).count()),
         [3, 2, 1],
         "{log}"
     );

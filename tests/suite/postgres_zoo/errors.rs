@@ -73,7 +73,7 @@ fn a_drill_catches_a_dump_with_one_altered_value() {
     let bin = altered(&world, &server.bin, "pg_dump", r#""$real" "$@" | sed 's/\t4711$/\t4712/'"#);
     server.be_source(&world, &bin, "databases = ['shop']");
     expect(&run(&world, &["backup", "db"]), 0, &[]);
-    expect(&run(&world, &["drill"]), 4, &["table public.account: the dump is not what the server had"]);
+    expect(&run(&world, &["drill"]), 4, &["table public.account: the dump differs from the server's data"]);
 }
 
 #[test]

@@ -49,7 +49,7 @@ for pause in false true; do
   seen | diff upgraded -
 
   rescue 0 shop --replace
-  lacks 'restart this machine' told
+  lacks 'reboot this machine' told
   seen | diff before -
   test "$(pg -c "SELECT count(*) FROM pg_database WHERE datname = 'since_$pause'")" = 0
   # A folder that the project only shares keeps its newer files, and compose keeps the old release.

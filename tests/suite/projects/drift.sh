@@ -57,10 +57,10 @@ docker-compose -f shop/compose.yml -f more.yml up -d gone
 rm more.yml
 echo MOOD=glad > shop/.env
 ends 3 "$LB" setup --schedule never --no-kit --yes
-grep 'dumps the container db, which is gone; change its `container` to "renamed"' told
+grep 'dumps the container db, which no longer exists; change its `container` to "renamed"' told
 ends 3 "$LB" backup shop
-grep 'if it has another name now' told
-grep 'other values of MOOD' told
+grep 'if the container was renamed' told
+grep 'running with values of MOOD' told
 grep 'a rescue will not create shop-gone-1' told
 
 # The copy still starts, with the names by which its services know each other.
@@ -70,5 +70,5 @@ status=0
 wait $! || status=$?
 test $status = 3
 grep 'the backup is incomplete' told
-grep 'no compose file has its service' told
+grep 'no compose file defines its service' told
 lacks 'has no database\|does not stay up' told

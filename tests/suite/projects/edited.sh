@@ -68,7 +68,7 @@ ends 0 "$LB" backup shop
 rescue 0 shop --replace
 mv shop/docker-compose.yml lost.yml
 ends 3 "$LB" backup shop
-grep 'docker-compose.yml is gone' told
+grep 'docker-compose.yml is missing' told
 mv lost.yml shop/compose.yml
 
 # One that was given up is named as such, and a rescue of its machine does not start it.

@@ -42,7 +42,7 @@ copy=$(docker ps -q --filter label=lifeboat.sandbox)
 docker inspect "$copy" > copy.json
 test "$(docker inspect --format '{{range .NetworkSettings.Networks}}{{.NetworkID}}{{end}}' "$copy" | xargs docker network inspect --format '{{.Internal}}')" = true
 wait $!
-grep 'what the service web does with .*/socket' told
+grep 'the behaviour of service web with .*/socket' told
 for word in 8080 proxy.enable "\"$top/socket" "\"$top/srv"; do lacks "$word" copy.json; done
 
 # The service stays up on a database that cannot be read.

@@ -15,7 +15,7 @@ up
 docker stop -t 0 web
 ends 0 "$LB" backup shop
 ends 0 "$LB" drill
-grep 'the service web: it did not run at the backup' told
+grep 'the service web: it was not running at backup time' told
 docker start web
 rescue 0 shop --replace
 is web running

@@ -79,7 +79,7 @@ pub(crate) fn print_result(
     if output.width.is_some() || output.verbose > 0 { output.text(&text) } else { Ok(CommandOutcome::Done) }
 }
 
-/// Walks the sources and prints what would be included and left out; stores nothing.
+/// Walks the sources and prints what would be included and excluded; stores nothing.
 pub(crate) fn dry_run(
     context: &Context,
     job: Option<NamedJob<'_>>,

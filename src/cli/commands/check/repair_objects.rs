@@ -38,7 +38,7 @@ pub(crate) fn run(
     report.failed.iter().take(WARNINGS_MAX).for_each(|(key, error)| warn_of_failure(context, key, error));
     if let Some(error) = &report.refusal {
         context.output.warning(&format!(
-            "some data is left without parity or a spare: {}",
+            "some data still has no parity or redundant copy: {}",
             repair_log::describe_sidecar_error(error)
         ));
     }
@@ -47,17 +47,17 @@ pub(crate) fn run(
 
 fn warn_of_failure(context: &Context, key: &ObjectKey, error: &StoreError) {
     let advice = match error {
-        StoreError::Denied { .. } => "no role may replace an object, so use a login that has all rights",
+        StoreError::Denied { .. } => "no role may replace an object, so use credentials with full permissions",
         StoreError::Full { .. } => "`lifeboat prune --delete-only` works despite this damage",
         StoreError::Io { source, .. } if source.kind() == ErrorKind::NotADirectory => {
-            "move away the file that has taken the place of its folder"
+            "a file has replaced the object's directory: move that file away"
         }
         _ if error.is_disk_error() => {
-            "save all data to another disk with `lifeboat copy`, then check this one with fsck"
+            "copy all data to another disk with `lifeboat copy`, then run fsck on this disk"
         }
-        _ => "if the disk takes no more writes, `lifeboat copy` saves all data to another",
+        _ => "if the disk no longer accepts writes, copy all data to another disk with `lifeboat copy`",
     };
-    context.output.warning(&format!("{key} cannot be written back: {}; {advice}", chain(error)));
+    context.output.warning(&format!("{key} cannot be rewritten: {}; {advice}", chain(error)));
 }
 
 /// Writes back the objects that a check found repairable, adds missing sidecars, and updates the check's report.
@@ -89,5 +89,5 @@ pub(crate) fn after_check(
 
 /// The summary line for `count` new sidecars; `None` if there are none.
 pub(crate) fn sidecars_added_line(count: u64) -> Option<String> {
-    (count > 0).then(|| format!("parity or a spare added to {}", format::counted(count, "object", "objects")))
+    (count > 0).then(|| format!("parity or a redundant copy added to {}", format::counted(count, "object", "objects")))
 }

@@ -37,7 +37,7 @@ pub(crate) fn print_result(context: &Context, report: &CheckReport, away: &[&str
             let shown: Vec<String> =
                 consequence.snapshots.iter().take(5).map(|id| id.chars().take(8).collect()).collect();
             let counted = format::counted(consequence.snapshot_count, "snapshot", "snapshots");
-            let _ = writeln!(text, "    {counted} concerned: {}", shown.join(" "));
+            let _ = writeln!(text, "    {counted} affected: {}", shown.join(" "));
         }
         for path in consequence.paths.iter().take(5) {
             let _ = writeln!(text, "    loses {}", escape::text(path));
@@ -55,7 +55,7 @@ pub(crate) fn print_result(context: &Context, report: &CheckReport, away: &[&str
     let counts = &report.counts;
     if counts.unprotected_objects > 0 && !context.output.quiet {
         let count = format::counted(counts.unprotected_objects, "object lacks", "objects lack");
-        let _ = writeln!(text, "{count} parity or a spare; `lifeboat repair` adds them");
+        let _ = writeln!(text, "{count} parity or a redundant copy; `lifeboat repair` adds them");
     }
     let totals = format!(
         "{}, {}, {}, {}; {}; {} read ({})",
@@ -98,8 +98,8 @@ pub(crate) fn print_result(context: &Context, report: &CheckReport, away: &[&str
 fn damage_summary(report: &CheckReport) -> String {
     let mendable = match report.mendable_count {
         0 => String::new(),
-        count if count == report.damage_count => ", which can be mended".into(),
-        count => format!(", of which {} can be mended", format::count(count)),
+        count if count == report.damage_count => ", which can be repaired".into(),
+        count => format!(", of which {} can be repaired", format::count(count)),
     };
     format!(
         "{} of damage{mendable}; {}",
@@ -140,7 +140,7 @@ pub(crate) fn alarm_text(report: &CheckReport, remedy: &Remedy, repository: &str
 /// The result of a check whose key cannot read snapshots.
 fn listing_only_summary(report: &CheckReport) -> String {
     format!(
-        "no snapshot was checked; {} and {} of the index are there, and no damage was found in them",
+        "no snapshot was checked; {} and {} of the index are present, and no damage was found in them",
         format::counted(report.counts.packs, "pack", "packs"),
         format::counted(report.counts.segments, "segment", "segments"),
     )
@@ -153,7 +153,7 @@ fn coverage_summary(report: &CheckReport) -> String {
     let mut text = match coverage.oldest {
         _ if coverage.packs == 0 => String::new(),
         _ if coverage.never_read == coverage.packs => {
-            "no pack was ever completely read; --read-data does that".into()
+            "no pack has ever been read in full; use --read-data to read them".into()
         }
         Some(oldest) if coverage.never_read == 0 => {
             format!("all {packs} were completely read since {}", format::timestamp(oldest))

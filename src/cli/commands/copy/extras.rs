@@ -25,7 +25,7 @@ pub(super) fn copy_host_notes(
     match info::copy_notes(repositories, &hosts, context.clock.now()) {
         Ok(true) => {}
         Ok(false) => {
-            let text = "not copied: a note about a host, which cannot be read".into();
+            let text = "not copied: an unreadable note about a host".into();
             context.report_skipped(&SkipWarning { text, kind: ErrorKind::Partial });
         }
         // An older bucket policy may deny writing the notes. No backup data is affected.

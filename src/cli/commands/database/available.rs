@@ -86,7 +86,7 @@ pub(crate) fn show(filter: &FilterArgs, opened: &BrowseSession<'_>, context: &Co
     if dumps.is_empty() {
         let chosen = if filter.is_empty() { String::new() } else { format!(" of{}", filter.filter()) };
         let text =
-            format!("no snapshot{chosen} has a complete database dump; [[job.NAME.database]] makes them");
+            format!("no snapshot{chosen} has a complete database dump; configure dumps in [[job.NAME.database]]");
         context.output.note(&escape::text(&text));
         return Ok(CommandOutcome::Done);
     }

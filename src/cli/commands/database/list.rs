@@ -22,7 +22,7 @@ use crate::cli::commands::database::databases_of;
                                       files.",
 })]
 pub struct DatabaseListArgs {
-    /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshot: SnapshotName,
 

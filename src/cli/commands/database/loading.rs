@@ -20,7 +20,7 @@ use recovery::plan::load::{DumpLoader, LoadOutcome};
 use crate::cli::commands::database::report::ActionRow;
 
 const RELOAD_WARNING: &str =
-    "with --replace, that loads the tables again, and discards what was written to them since";
+    "with --replace, this reloads the tables and discards any changes made to them since";
 
 pub(crate) struct LoadRunner<'a> {
     pub loader: &'a DumpLoader<'a>,
@@ -119,21 +119,21 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<FailureCause>)
     let suspected = driver.and_then(|driver| driver.diagnose(failure.message()));
     if cause.is_some_and(FailureCause::is_acceptable) {
         let how =
-            "remove the cause and repeat the command, or add --accept to put in place what could be loaded";
-        let loss = "with --replace, what could not be loaded is then gone from the live database too";
+            "fix the cause and repeat the command, or add --accept to use the data that could be loaded";
+        let loss = "with --replace, data that could not be loaded is then lost from the live database too";
         return Some(format!("{}{how}; {loss}", suspected.map(|why| why + "; or ").unwrap_or_default()));
     }
     // Servers report "already exists" for a conflicting object when a database is loaded in place.
     if cause == Some(FailureCause::Exists) || failure.message().contains("already exists") {
-        let how = "--to loads it into another place; --replace replaces the existing data, once the new data \
-                   are loaded and compared";
+        let how = "--to loads the dump elsewhere; --replace replaces the existing data after the new data \
+                   is loaded and verified";
         return Some(how.into());
     }
     if let Some(hint) =
         database_server::start_hint(engine, failure.message(), cause == Some(FailureCause::NotInstalled))
     {
         let wait =
-            |name: &String| format!("wait until the server in the container {name} answers, and repeat this");
+            |name: &String| format!("wait until the server in the container {name} responds, then retry");
         return Some(attachment.details.get("container").map_or(hint, wait));
     }
     if suspected.is_some() {
@@ -143,7 +143,7 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<FailureCause>)
     let says = |words| failure.message().contains(words);
     if says("(using password: NO)") && !says(" at line ") || says("no password supplied") {
         return Some(
-            "a snapshot holds no passwords: add --password-file FILE, or name another user with --to".into(),
+            "snapshots contain no passwords: add --password-file FILE, or specify another user with --to".into(),
         );
     }
     driver?.administrator_hint(attachment, failure.message())
@@ -152,16 +152,16 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<FailureCause>)
 /// Suggests what to do if nothing was restored because `action` has failed.
 fn retry_hint(action: &PlanAction, engine: Option<DatabaseEngine>) -> String {
     if action.task().is_some_and(load::leaves_data_unchanged) {
-        return "the existing data are unchanged; the same command continues where this one ended".into();
+        return "the existing data are unchanged; repeat the command to resume".into();
     }
     if let Some(state) = engine.and_then(|engine| engines::properties(engine).half_loaded) {
         return format!("{state}; repeat the command to complete it ({RELOAD_WARNING})");
     }
     match &action.operation {
         ActionOperation::Recover(recovery) if recovery.occupant == ExistingClusterPolicy::Overwrite => {
-            return "if the delta has begun, no server starts there until this command has succeeded".into();
+            return "if --delta has started writing, no server can start in that directory until this command succeeds".into();
         }
-        ActionOperation::Recover(_) => return "a cluster that was there is unchanged".into(),
+        ActionOperation::Recover(_) => return "any existing cluster is unchanged".into(),
         _ => {}
     }
     "earlier steps are not undone; --dry-run shows all commands".into()

@@ -35,9 +35,10 @@ use serde::Serialize;
 pub struct PointInTimeArgs {
     /// Recover a PostgreSQL cluster to a time, `latest`, a position in its WAL, or a restore point
     ///
-    /// Needs `point_in_time` in the job. The result holds every transaction up to the first that committed
-    /// after the time: "14:06:59", "2026-12-01 14:06:59.25+01". The base backup is chosen among the snapshots
-    /// up to SNAP, unless that is an id. Without --to, the cluster goes into its original directory.
+    /// Requires `point_in_time` in the job. The result contains every transaction before the first one that
+    /// committed after the target time, such as "14:06:59" or "2026-12-01 14:06:59.25+01". The base backup is chosen
+    /// from the snapshots up to SNAP, unless SNAP is an id. Without --to, the cluster is restored to its original
+    /// directory.
     #[arg(long, value_name = "TARGET", value_parser = parse_moment)]
     pub at: Option<RecoveryTarget>,
 
@@ -45,30 +46,31 @@ pub struct PointInTimeArgs {
     #[arg(long, value_name = "N", requires = "at", value_parser = clap::value_parser!(u32).range(1..))]
     pub timeline: Option<u32>,
 
-    /// With --replace: write only what differs into the cluster that is there, which is not kept
+    /// With --replace: overwrite the existing cluster in place, writing only the differences
     ///
-    /// That needs no room for a second cluster.
+    /// The existing cluster is not kept, so no space is needed for a second cluster.
     #[arg(long, requires = "replace")]
     pub delta: bool,
 
-    /// Build a replica, which has all that was archived and then follows the primary
+    /// Build a standby that replays all archived WAL and then follows the primary
     #[arg(long, conflicts_with = "at")]
     pub standby: bool,
 
-    /// Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times
+    /// Restore a tablespace (by name or location) or pg_wal to DIR; may be given several times
     ///
-    /// By default they go where they were; for another data directory than the original, into that.
+    /// By default they are restored to their original locations. If the data directory is not the original one,
+    /// they are restored inside it.
     #[arg(long, value_name = "PLACE=DIR", value_parser = parse_pair)]
     pub map: Vec<(String, String)>,
 
-    /// A setting of PostgreSQL for the replay and the recovered cluster; may be given several times
+    /// A PostgreSQL setting for the replay and the recovered cluster; may be given several times
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
     pub set: Vec<(String, String)>,
 }
 
 fn parse_pair(text: &str) -> Result<(String, String), String> {
     let (name, value) =
-        text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("write a name, `=` and a value")?;
+        text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("expected a name, `=` and a value")?;
     Ok((name.trim().to_owned(), value.to_owned()))
 }
 
@@ -171,7 +173,7 @@ impl PointInTimeArgs {
             let text = format!("{place} has the WAL segment {first}, which the repository lacks");
             if target.replace {
                 let hint = format!(
-                    "store it with {}, and repeat this; `--at {}` does without it",
+                    "store it with {}, and retry; `--at {}` recovers without that segment",
                     push(&first),
                     stretch.to
                 );
@@ -182,8 +184,8 @@ impl PointInTimeArgs {
             unfinished_commits(&dir, stretch.system, from).filter(|_| target.replace)
         {
             context.output.warning(&format!(
-                "{place} has transactions until {} that were never archived, and are left out; a recovery has them \
-                 after `lifeboat wal push` of the old cluster's {name}",
+                "{place} has transactions until {} that were never archived, and are omitted; to include them in a recovery, \
+                 run `lifeboat wal push` on the old cluster's {name}",
                 format_exact(last)
             ));
         } else if let Some(name) =
@@ -192,7 +194,7 @@ impl PointInTimeArgs {
         {
             let data = escape::path(data);
             context.output.warning(&format!(
-                "the cluster in {data} has gone on at least to {name}, which was never archived"
+                "the cluster in {data} has advanced at least to {name}, which was never archived"
             ));
         }
         Ok(())
@@ -214,7 +216,7 @@ impl PointInTimeArgs {
         let real = |path: &String| Path::new(path).canonicalize().unwrap_or_else(|_| path.into());
         let is_same_place = original.zip(path.as_ref()).is_some_and(|(one, other)| real(one) == real(other));
         if let Some((place, _)) = self.map.iter().find(|(_, dir)| dir.is_empty()) {
-            return Err(Failure::usage(format!("--map {place}= names no directory")));
+            return Err(Failure::usage(format!("--map {place}= is missing a directory")));
         }
         let place =
             |(place, dir): &(String, String)| (place.clone(), absolute(dir).to_string_lossy().into_owned());
@@ -253,7 +255,7 @@ pub(crate) fn connect_standby(
     };
     let without = |failure: Failure| {
         format!(
-            "it gets no restore_command, so its primary must keep all WAL that it needs: {}",
+            "the standby has no restore_command, so its primary must keep all WAL that the standby needs: {}",
             failure.message()
         )
     };
@@ -269,13 +271,13 @@ pub(crate) fn print_next_steps(
 ) {
     let next = match &request.stop {
         _ if request.is_standby => None,
-        Some(_) if request.succeeds_original => Some("make a backup once the server runs"),
+        Some(_) if request.succeeds_original => Some("take a backup once the server is running"),
         Some(_) => Some(
-            "it does not archive; if it is to take the place of the original, run `lifeboat wal setup --apply`, and \
-             make a backup",
+            "this cluster does not archive its WAL; if it replaces the original, run `lifeboat wal setup --apply`, and \
+             take a backup",
         ),
         None => has_window(dump).then_some(
-            "this is the state of the backup itself, with archiving off; `--at latest` adds all that was archived since",
+            "restored to the time of the backup, with archiving off; `--at latest` also replays all WAL archived since",
         ),
     };
     let lines: Vec<String> = next.map(str::to_owned).into_iter().chain(recovered.advice()).collect();

@@ -49,21 +49,21 @@ const MANIFEST_MAX_BYTES: u64 = 64 << 20;
     "lifeboat database restore latest main --to /run/postgresql:5433 --run-as postgres":
         "Load it into another PostgreSQL server, whose socket is in /run/postgresql.",
     "lifeboat database restore latest main --to root@/run/mysqld/mysqld.sock":
-        "Load a dump of MariaDB as its administrator, if the user of the backup may not.",
+        "Load a MariaDB dump as the administrator, if the backup user lacks the privileges.",
     "lifeboat database restore latest main --only shop --as shop_0217": "Load a copy beside the live database.",
-    "lifeboat database restore latest main --only shop --table orders": "Bring back a table that was dropped.",
+    "lifeboat database restore latest main --only shop --table orders": "Restore a table that was dropped.",
     "lifeboat database restore cluster --at 14:06:59 --to /var/lib/postgresql/15/then":
         "Recover a PostgreSQL cluster to that second, in a new directory.",
     "lifeboat database restore cluster --at 14:06:59 --replace --delta":
-        "Take the stopped cluster itself back, and write only what differs.",
-    "lifeboat database restore latest app --to /srv/app/restored.db": "Make a SQLite file.",
+        "Roll back the stopped cluster in place, writing only the differences.",
+    "lifeboat database restore latest app --to /srv/app/restored.db": "Restore to a SQLite file.",
     "lifeboat restore latest:/.lifeboat/databases/main --target dumps":
         "Only fetch the plain dumps; manifest.json has the commands that load them.",
 })]
 pub struct DatabaseRestoreArgs {
-    /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
     ///
-    /// `latest` is the newest one with the dump. Without a snapshot and a name, the dumps that can be
+    /// `latest` is the newest snapshot with the dump. Without a snapshot and a name, the dumps that can be
     /// restored are listed.
     #[arg(value_name = "SNAP")]
     pub snapshot: Option<String>,
@@ -71,25 +71,25 @@ pub struct DatabaseRestoreArgs {
     #[command(flatten)]
     pub filter: FilterArgs,
 
-    /// The dump, by its name in the job; may be left out if there is only one
+    /// The dump, by its name in the job; may be omitted if there is only one
     #[arg(value_name = "NAME")]
     pub name: Option<String>,
 
     /// The destination: [USER@]HOST[:PORT] or [USER@]SOCKET[:PORT] of a server, or a file or directory
     ///
-    /// By default, the database that the dump came from; a snapshot's name without a host then means
-    /// snapshots of this machine. A value with a slash is a socket for postgres, mysql and mariadb, and the
-    /// location of the files for sqlite, redis and base backups.
+    /// Defaults to the database that the dump came from; a snapshot name without a host then matches only this
+    /// machine's snapshots. A value with a slash is a socket for postgres, mysql and mariadb, and the location of
+    /// the files for sqlite, redis and base backups.
     #[arg(long, value_name = "PLACE")]
     pub to: Option<String>,
 
-    /// Load the dump with the programs of this container of Docker or podman
+    /// Load the dump with the programs in this Docker or podman container
     ///
-    /// By default, a dump that was taken in a container goes back into it.
+    /// By default, a dump that was taken in a container is loaded into that container.
     #[arg(long, value_name = "NAME")]
     pub container: Option<String>,
 
-    /// Only this database of a dump that contains several; may be given several times
+    /// Restore only this database from a dump that contains several; may be given several times
     #[arg(long, value_name = "DATABASE")]
     pub only: Vec<String>,
 
@@ -99,17 +99,17 @@ pub struct DatabaseRestoreArgs {
     #[arg(long = "as", value_name = "NEWNAME")]
     pub rename: Option<String>,
 
-    /// Only this table, with its keys, indexes, policies and grants; may be given several times
+    /// Restore only this table, with its keys, indexes, policies and grants; may be given several times
     ///
-    /// It goes into the live database, or with --as into a new one. If the dump has several databases, choose
+    /// The table is loaded into the live database, or with --as into a new one. If the dump has several databases, choose
     /// one with --only.
     #[arg(long = "table", value_name = "TABLE")]
     pub tables: Vec<String>,
 
-    /// Put a database in place although its load had errors, or differs from the dump
+    /// Accept a database even if loading it had errors, or it differs from the dump
     ///
-    /// Without this, such a load is kept under a temporary name, where it can be examined. With it, the errors
-    /// are still named, and the exit status is 3.
+    /// Without this option, such a database is kept under a temporary name for inspection. With it, the errors
+    /// are still reported, and the exit status is 3.
     #[arg(long)]
     pub accept: bool,
 
@@ -139,7 +139,7 @@ pub struct DatabaseRestoreArgs {
     #[arg(long, value_name = "ACCOUNT")]
     pub run_as: Option<String>,
 
-    /// The directory of the programs, if they are not in PATH
+    /// The directory of the database programs, if they are not in PATH
     #[arg(long, value_name = "DIR")]
     pub bin_dir: Option<PathBuf>,
 
@@ -155,7 +155,7 @@ pub struct DatabaseRestoreArgs {
     #[arg(long, value_name = "COMMAND")]
     pub password_command: Option<String>,
 
-    /// A file in the database's own format with user and password: PGPASSFILE, or an option file of mysql
+    /// A file in the database's own format with user and password: PGPASSFILE, or a mysql option file
     #[arg(long, value_name = "FILE")]
     pub credentials_file: Option<PathBuf>,
 
@@ -211,12 +211,12 @@ pub(crate) fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResul
             target.container_for(attachment).map(|inside| running_container(&inside.name)).transpose()?;
         context.output.note(&format!("loading {} from {}", attachment.name, describe(&snapshot)));
         if args.rename.is_some() && !args.tables.is_empty() {
-            context.output.note("a new database gets foreign keys only between the tables that are named");
+            context.output.note("a new database gets foreign keys only between the specified tables");
         }
         let inherited = args.child_environment(attachment)?;
         let warn = || {
             context.output.note(&format!(
-                "if this is cut off from here on, complete it with: {}",
+                "if the restore is interrupted from here on, complete it with: {}",
                 args.retry_command(&id)
             ))
         };
@@ -298,8 +298,8 @@ fn target(
 
 fn running_container(name: &str) -> Result<ContainerExec, Failure> {
     ContainerExec::find(name, None).map(|(inside, _)| inside).map_err(|error| {
-        let how = "start the database's container, as with `docker compose up -d`, and repeat this; --container \
-                   names another one, and --to a server outside";
+        let how = "start the database's container, such as with `docker compose up -d`, and retry; use --container \
+                   for another container, or --to for a server outside it";
         Failure::of(ErrorKind::Failed, &error).hint(how)
     })
 }
@@ -356,9 +356,9 @@ fn find_dump<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attac
         (_, []) => Err(Failure::usage(format!("snapshot {id} has no database dump"))
             .hint("a job dumps only the databases listed in its [[job.NAME.database]]")),
         (None, [one]) => Ok(one),
-        (None, _) => Err(Failure::usage(format!("snapshot {id} has several dumps: name one of {names}"))),
+        (None, _) => Err(Failure::usage(format!("snapshot {id} has several dumps: specify one of {names}"))),
         (Some(name), all) => all.iter().find(|one| one.name == name).copied().ok_or_else(|| {
-            Failure::usage(format!("snapshot {id} has no dump {name:?}")).hint(format!("it has {names}"))
+            Failure::usage(format!("snapshot {id} has no dump {name:?}")).hint(format!("available dumps: {names}"))
         }),
     }
 }
@@ -374,7 +374,7 @@ fn manifest_of(
     let path = format!("{}/{}", attachment.path, file.path);
     let failed = |what: String| Failure::new(ErrorKind::Damage, format!("{path} cannot be read: {what}"));
     if file.bytes > MANIFEST_MAX_BYTES {
-        return Err(failed("it is too long".into()));
+        return Err(failed("the file is too large".into()));
     }
     let place = SnapPath::parse(path.as_bytes())?;
     let text = with_contents(reading, snapshot, &place, |contents| std::io::read_to_string(contents))

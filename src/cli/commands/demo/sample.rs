@@ -1,4 +1,4 @@
-//! The demo's data: created, changed and ruined the same way every time.
+//! The demo's data: created, changed and damaged the same way every time.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};

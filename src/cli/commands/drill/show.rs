@@ -113,7 +113,7 @@ pub(crate) fn verify(args: &DrillVerifyArgs, context: &Context) -> CommandResult
             ErrorKind::Key,
             format!("the record is unaltered, but this machine does not know the repository {fingerprint}"),
         )
-        .hint("if `lifeboat init` showed that fingerprint, give it with --fingerprint"));
+        .hint("if `lifeboat init` showed that fingerprint, pass it with --fingerprint"));
     }
     if context.output.json {
         return context.output.document(&drill);
@@ -134,7 +134,7 @@ pub(crate) fn verify(args: &DrillVerifyArgs, context: &Context) -> CommandResult
 pub(crate) fn print_finished(drill: &RecoveryRecord, file: &Path, context: &Context) -> CommandResult {
     let file = escape::shell(&file.to_string_lossy());
     let report = if drill.is_rescue || context.output.verbose > 0 {
-        report(drill, &format!("to check it: lifeboat drill verify {file}"))
+        report(drill, &format!("to verify it: lifeboat drill verify {file}"))
     } else {
         brief(drill)
     };

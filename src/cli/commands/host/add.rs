@@ -1,4 +1,4 @@
-//! `lifeboat host add`: a writer's key for a host, and the file with which it joins.
+//! `lifeboat host add`: creates a writer's key and a join file for a host.
 
 use std::path::{Path, PathBuf};
 
@@ -64,7 +64,7 @@ pub(crate) fn run(args: &HostAddArgs, context: &Context) -> CommandResult {
             let logins = authorized_keys::instructions(&authorized_keys);
             let done = if is_new { "added" } else { "already has" };
             let (secret, key) =
-                if identity.is_some() { (", which holds its key,", "") } else { ("", " --identity KEY") };
+                if identity.is_some() { (", which contains its key,", "") } else { ("", " --identity KEY") };
             format!(
                 "{host}: {done} the key {slot}\n{logins}Copy {file}{secret} to the host, and run there:\n    \
              lifeboat setup --join {}{key} PATH…\n",
@@ -77,13 +77,13 @@ pub(crate) fn run(args: &HostAddArgs, context: &Context) -> CommandResult {
         .any(|policy| policy.has_retention && policy.repository == choice.title())
     {
         context.output.note(
-            "A host cannot forget its snapshots. Unless another machine does, add this to lifeboat.toml here, and run \
+            "A host cannot forget its snapshots. Unless another machine does that for it, add this to lifeboat.toml here, and run \
              `lifeboat schedule install`:\n    [fleet.all]\n    \
              retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }",
         );
     }
     if let Some(problem) = schedule::uninstalled(context) {
-        context.output.note(&format!("For this machine to watch its hosts, run: {}", problem.command));
+        context.output.note(&format!("To monitor the hosts from this machine, run: {}", problem.command));
     }
     Ok(replicas::finish(context, repository.client()))
 }
@@ -94,17 +94,17 @@ fn read_existing(file: &Path, host: &str) -> Result<Option<JoinFile>, Failure> {
         return Ok(None);
     }
     let found = JoinFile::read(file).ok().filter(|found| found.host == host);
-    found.map(Some).ok_or_else(|| file_exists_error(file, &format!("is not the file of {host}")))
+    found.map(Some).ok_or_else(|| file_exists_error(file, &format!("is not the join file of {host}")))
 }
 
 fn file_exists_error(file: &Path, why: &str) -> Failure {
     Failure::usage(format!("{} exists, and {why}", escape::path(file)))
-        .hint("name another file with --output")
+        .hint("specify another file with --output")
 }
 
 fn one_recipient(text: &str) -> Result<SlotRecipient, Failure> {
     let [recipient] = <[SlotRecipient; 1]>::try_from(read_recipients(&[text.to_owned()])?)
-        .map_err(|_| Failure::usage(format!("{text} has several keys, and a host takes one")))?;
+        .map_err(|_| Failure::usage(format!("{text} contains several keys, but a host can have only one")))?;
     Ok(recipient)
 }
 

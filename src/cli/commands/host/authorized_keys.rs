@@ -27,7 +27,7 @@ pub(crate) fn lines(
 ) -> Result<Vec<AuthorizedKeyLine>, Failure> {
     let key = match &args.ssh_key {
         Some(text) => public_key(text).ok_or_else(|| {
-            Failure::usage("--ssh-key takes one public SSH key, or a file with it, such as id_ed25519.pub")
+            Failure::usage("--ssh-key takes one public SSH key, or a file that contains one, such as id_ed25519.pub")
         })?,
         None => PLACEHOLDER.to_owned(),
     };
@@ -44,7 +44,7 @@ pub(crate) fn lines(
     let lines: Vec<AuthorizedKeyLine> = served.map(authorization).collect();
     if lines.is_empty() && (args.ssh_key.is_some() || args.quota.is_some()) {
         return Err(Failure::usage("--ssh-key and --quota are for a repository behind `lifeboat serve`")
-            .hint("give the host its ssh:// address with --url; see `lifeboat man ssh`"));
+            .hint("pass the repository's ssh:// address with --url; see `lifeboat man ssh`"));
     }
     Ok(lines)
 }

@@ -35,7 +35,7 @@ impl MarkTarget<'_> {
 pub(crate) fn run(args: &HostMarkArgs, intended: &HostDirective, context: &Context) -> CommandResult {
     let HostDirective { deed, until, time: now, .. } = *intended;
     if until.is_some_and(|until| until <= now) {
-        return Err(Failure::usage("this pause would already have ended").hint("give a time in the future"));
+        return Err(Failure::usage("this pause would already have ended").hint("specify a time in the future"));
     }
     let repository =
         opening::for_modification(context, None, Role::Maintainer, "retiring or pausing a host")?;
@@ -71,7 +71,7 @@ pub(crate) fn run(args: &HostMarkArgs, intended: &HostDirective, context: &Conte
     let has_key = |host: &str| seen.members.iter().any(|one| one.host == host && one.key_since.is_some());
     if let Some(new) = intended.renamed_to.as_ref().filter(|new| has_key(subjects[0].host) && !has_key(new)) {
         context.output.note(&format!(
-            "its key signs only the old name; next: lifeboat host add {}",
+            "the host's key is valid only for the old name; next: lifeboat host add {}",
             escape::shell(new)
         ));
     }
@@ -125,11 +125,11 @@ fn status_line(subject: &MarkTarget<'_>, mark: &HostDirective, host_list: &[Expe
         entries.filter_map(|entry| Some(format!("{}: {}", entry.job, entry.mute.as_ref()?))).collect();
     let state = match (mark.deed, mark.until) {
         _ if mark.renamed_to.is_some() => {
-            format!("goes on as {}", mark.renamed_to.as_deref().unwrap_or_default())
+            format!("is renamed to {}", mark.renamed_to.as_deref().unwrap_or_default())
         }
-        (HostAction::Retire, _) => "is retired; its snapshots stay".to_owned(),
+        (HostAction::Retire, _) => "is retired; its snapshots are kept".to_owned(),
         (HostAction::Pause, Some(until)) => format!("is paused until {}", format::timestamp(until)),
-        _ if rests.is_empty() => "is watched".to_owned(),
+        _ if rests.is_empty() => "is monitored".to_owned(),
         _ => format!("is resumed, but still raises no alarms for {}", rests.join("; ")),
     };
     format!("{}\n", escape::text(&format!("{} {state}", subject.name)))

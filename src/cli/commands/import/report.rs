@@ -49,7 +49,7 @@ impl ImportReport {
             }
             ImportStatus::Incomplete => Some(format!("{title} was imported before, incomplete: {id}")),
             ImportStatus::Forgotten => {
-                Some(format!("{title} was forgotten here; `lifeboat undelete {id}` brings it back"))
+                Some(format!("{title} was forgotten here; `lifeboat undelete {id}` recovers it"))
             }
             ImportStatus::Unreadable => None,
         };
@@ -66,7 +66,7 @@ impl ImportReport {
         }
         if lost.count > LOST_PATHS_SHOWN as u64 {
             output.warning(&format!(
-                "{id}: {} entries in all are incomplete or left out",
+                "{id}: {} entries in total are incomplete or skipped",
                 format::count(lost.count)
             ));
         }
@@ -115,7 +115,7 @@ impl ImportReport {
             _ if rows.iter().any(|row| row.outcome.is_damaged) => {
                 context.output.warning(
                     "restic's repository is damaged, or `restic prune` ran meanwhile; after `restic repair index`, \
-                     or with an intact copy, the same command completes what is incomplete",
+                     or with an intact copy, repeat this command to complete the import",
                 );
                 CommandOutcome::Reported(ErrorKind::Damage)
             }

@@ -27,33 +27,33 @@ use crate::cli::commands::import::report::{ImportReport, ImportRow};
 
 /// Copy the snapshots of a restic repository
 ///
-/// Copies all snapshots, or the given ones, into the repository of --repo. They keep host, time, tags and
-/// paths. restic is not needed, and its repository is only read: not even a lock is written, so do not run
-/// `restic prune` meanwhile.
+/// Copies all snapshots, or the specified ones, into the --repo repository. They keep their host, time, tags and
+/// paths. restic is not required, and its repository is only read. No lock is written, so do not run
+/// `restic prune` during the import.
 ///
 /// Only what changed from one snapshot to the next is read, and nothing is imported twice. So the same
-/// command continues after an interruption, and can run every night while both programs are in use.
+/// command resumes after an interruption, and can run every night while both programs are in use.
 ///
-/// Damaged data cannot be imported. The rest is, the missing parts are listed, and the exit status is 4; the
-/// next run tries again. If this repository misses packs, or a check has found damage, that data is imported
-/// again. Retention policies leave imported snapshots alone, except with `forget --imported`.
+/// Damaged data cannot be imported. The rest is imported, the missing parts are listed, and the exit status is 4;
+/// the next run tries again. If this repository is missing packs, or a check has found damage, that data is
+/// imported again. Retention policies skip imported snapshots, except with `forget --imported`.
 ///
 /// The password comes from the options, or from RESTIC_PASSWORD_COMMAND, RESTIC_PASSWORD_FILE or
-/// RESTIC_PASSWORD, or is asked for. This needs a maintainer's key. See `lifeboat man migrating`.
+/// RESTIC_PASSWORD, or from a prompt. Requires a maintainer's key. See `lifeboat man migrating`.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat import restic /backup/restic --repo /backup/repo": "Import every snapshot that is not there yet.",
+    "lifeboat import restic /backup/restic --repo /backup/repo": "Import every snapshot that has not been imported yet.",
     "lifeboat import restic s3:s3.amazonaws.com/bucket/restic --password-file ~/restic.pass":
-        "From a bucket, named as restic names it.",
+        "Import from a bucket, using restic's address syntax.",
     "lifeboat import restic --host web1 --since 2026-01-01 --dry-run":
-        "Show what would be imported of one host, from RESTIC_REPOSITORY.",
+        "Show which snapshots of one host would be imported from RESTIC_REPOSITORY.",
 })]
 pub struct Args {
-    /// restic's repository, as restic or Lifeboat writes it (default: RESTIC_REPOSITORY)
+    /// restic's repository, in restic's or Lifeboat's address syntax (default: RESTIC_REPOSITORY)
     #[arg(value_name = "REPOSITORY")]
     pub from: Option<String>,
 
-    /// Only these: the beginning of restic's id, or `latest`
+    /// Only these snapshots: a restic id prefix, or `latest`
     #[arg(value_name = "ID")]
     pub snapshots: Vec<String>,
 
@@ -134,7 +134,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             let options: Vec<String> =
                 tags.iter().map(|tag| format!("--tag {}", escape::shell(tag))).collect();
             let command = format!("lifeboat rewrite {} {}", ours.short(), options.join(" "));
-            context.output.warning(&format!("{title} has tags that its import lacks; `{command}` adds them"));
+            context.output.warning(&format!("{title} has tags that the imported snapshot lacks; `{command}` adds them"));
         }
         let row =
             ImportRow { name: id.to_string(), host: Some(host.clone()), time: Some(*time), outcome, title };
@@ -149,7 +149,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let ended = report.finish(context, &target)?;
     if importer.heals {
         if has_losses(&importer, &target)? {
-            let text = "this repository has lost data that the import cannot replace; keep restic's for now";
+            let text = "this repository has lost data that the import cannot replace; keep the restic repository for now";
             return Err(Failure::new(ErrorKind::Damage, text).hint("`lifeboat check` lists what is lost"));
         }
         context.output.warning("this repository had lost data, which was imported again");
@@ -216,7 +216,7 @@ fn choose<'l>(args: &Args, listing: &'l ResticSnapshots) -> Result<Vec<&'l Resti
             ..SnapshotFilter::default()
         };
         let period = time_options([("--since", args.since), ("--until", args.until)]);
-        return refuse(format!("no snapshot of restic matches{filter}{period}"));
+        return refuse(format!("no restic snapshot matches{filter}{period}"));
     }
     chosen.retain(|one| named.is_empty() || named.contains(&one.id));
     Ok(chosen)

@@ -21,34 +21,34 @@ use engine::text::{escape, format};
 
 use crate::cli::commands::import::report::{ImportReport, ImportRow};
 
-/// Make a snapshot of a tar archive
+/// Import a tar archive as a snapshot
 ///
 /// Reads an archive in the ustar, GNU or pax format, plain or compressed with gzip or zstd. Owners, times,
-/// links, devices, holes, extended attributes and ACLs are kept, as far as the archive has them. This is also
-/// the way from borg and kopia, which write archives; see `lifeboat man migrating`.
+/// links, devices, holes, extended attributes and ACLs are kept if the archive has them. Use this command to
+/// migrate from borg and kopia too, which can export archives; see `lifeboat man migrating`.
 ///
-/// No member can leave the snapshot: a leading slash is dropped, and a member whose path has `..`, or leads
-/// through a link, is left out and named, with exit status 3. An archive that is cut off or damaged gives no
-/// snapshot, and exit status 4. The same archive is not imported twice.
+/// No member can escape the snapshot's root: a leading slash is dropped, and a member whose path contains `..` or
+/// leads through a link is skipped and reported, with exit status 3. A truncated or damaged archive creates no
+/// snapshot, and causes exit status 4. The same archive is not imported twice.
 ///
-/// Retention policies leave imported snapshots alone, except with `forget --imported`. This needs a
+/// Retention policies skip imported snapshots, except with `forget --imported`. Requires a
 /// maintainer's key.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat import tar web1-2019.tar.gz --host web1": "Import an archive that was made of /.",
-    "lifeboat import tar site.tar --below /srv/www --tag old": "Import one that was made in /srv/www.",
-    "xz -dc old.tar.xz | lifeboat import tar - --time 2019-05-01": "Other compression goes through a pipe.",
+    "lifeboat import tar web1-2019.tar.gz --host web1": "Import an archive of the root directory.",
+    "lifeboat import tar site.tar --below /srv/www --tag old": "Import an archive created in /srv/www.",
+    "xz -dc old.tar.xz | lifeboat import tar - --time 2019-05-01": "Use a pipe for other compression formats.",
 })]
 pub struct Args {
     /// The archive; `-` is standard input
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
 
-    /// The directory in which the archive's paths begin
+    /// The directory that the archive's paths are relative to
     #[arg(long, value_name = "PATH", default_value = "/")]
     pub below: PathBuf,
 
-    /// Record the snapshot for this host instead of the machine's own name
+    /// Record the snapshot under this host name instead of the machine's own
     #[arg(long, value_name = "NAME", value_parser = parse_host)]
     pub host: Option<String>,
 
@@ -67,7 +67,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let written = if is_stdin { None } else { modified_time(&args.file, &name)? };
     let top = path_of(Some(&args.below))?.to_bytes();
     if top.split(|byte| *byte == b'/').any(|name| name.len() > limits::NAME_MAX_BYTES) {
-        return Err(Failure::usage("--below has a name that is too long"));
+        return Err(Failure::usage("a component of the --below path is too long"));
     }
     let host = args.host.clone().map_or_else(|| own_host(context), Ok)?;
     let archive = TarImportOptions { name, top, host, tags: args.tag.clone(), time: args.time.or(written) };
@@ -80,7 +80,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let open = || -> io::Result<Box<dyn Read>> {
         if std::mem::replace(&mut was_read, true) && written.is_none() {
             return Err(io::Error::other(
-                "`prune` overtook the import, and a pipe cannot be read twice; run it again",
+                "a concurrent `prune` forced the import to restart, but a pipe cannot be read twice; run the import again",
             ));
         }
         Ok(if is_stdin {

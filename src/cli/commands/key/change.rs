@@ -78,7 +78,7 @@ pub(crate) fn add(args: &KeyAddArgs, context: &Context) -> CommandResult {
     }
     context.output.report(&object! { schema: "lifeboat.key-add/1", slots: &slots }, || {
         let line = |slot: &AddedSlot| {
-            let done = if slot.is_new { "added" } else { "there is already" };
+            let done = if slot.is_new { "added" } else { "already exists:" };
             format!("{done} {} for {}\n", slot.name, escape::text(&slot.recipient))
         };
         slots.iter().map(line).collect()
@@ -107,7 +107,7 @@ pub(crate) fn remove(args: &KeyRemoveArgs, context: &Context) -> CommandResult {
             if mark.deed == HostAction::Retire || mark.until > Some(context.clock.now()) {
                 let name = escape::shell(&mark.job.map_or(host.clone(), |job| format!("{host}/{job}")));
                 context.output.note(&format!(
-                    "this key has silenced {name}, which stays so; to undo that: lifeboat host resume {name}"
+                    "this key has silenced the alarms of {name}, and they stay silenced; to undo that: lifeboat host resume {name}"
                 ));
             }
         }
@@ -128,8 +128,8 @@ pub(crate) fn remove(args: &KeyRemoveArgs, context: &Context) -> CommandResult {
     }
     for slot in &keys.unknown {
         context.output.warning(&format!(
-            "the key of {slot} is not revoked: the slot is too old to name it, and no snapshot tells which \
-             it is; if it was stolen, revoke its access to the store"
+            "the key of {slot} is not revoked: the slot is too old to record its key, and no snapshot identifies \
+             the key; if it was stolen, revoke its access to the store"
         ));
     }
     let revoked = !args.not_stolen && keys.unknown.is_empty();
@@ -157,11 +157,11 @@ fn revocation_advice(snapshots: usize) -> String {
         0 => String::new(),
         count => {
             let count = format::counted(count as u64, "snapshot", "snapshots");
-            format!("; {count} already signed with this key will be kept: forget those that you do not trust")
+            format!("; {count} already signed with this key will be kept: forget any that you do not trust")
         }
     };
     let advice = "if it was stolen, revoke its access to the store too, and run: lifeboat key rotate";
-    format!("snapshots that it signs from now on are invalid{stay}\n{advice}\n")
+    format!("snapshots signed with this key from now on are invalid{stay}\n{advice}\n")
 }
 
 /// `lifeboat key rotate`: new keys for everything that is stored from now on.

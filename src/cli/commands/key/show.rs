@@ -84,7 +84,7 @@ pub(crate) fn list(context: &Context) -> CommandResult {
                 host => format!(" for host {}", escape::text(host)),
             };
             let (role, slot) = (keyring.role(), escape::text(keyring.origin()));
-            text.push_str(&format!("* is open    {slot}, a {role}'s{host}\n"));
+            text.push_str(&format!("* is open    {slot}, role {role}{host}\n"));
         }
         context.output.text(&text)?;
     }
@@ -159,7 +159,7 @@ fn open_if_possible(
 pub(crate) fn export(args: &ExportArgs, context: &Context) -> CommandResult {
     let to_stdout = args.output == Path::new("-");
     if to_stdout && context.output.json {
-        return Err(Failure::usage("--json and --output - both want standard output"));
+        return Err(Failure::usage("--json and --output - cannot both use standard output"));
     }
     let repository = opening::repository(context, None, Role::Restorer)?;
     let text = export_text(repository.keyring(), repository.config())?;
@@ -176,7 +176,7 @@ pub(crate) fn export(args: &ExportArgs, context: &Context) -> CommandResult {
     create_private(&args.output, text.expose().as_bytes()).map_err(|error| {
         let failure = Failure::from(&error);
         if error.io_kind() == std::io::ErrorKind::AlreadyExists {
-            failure.hint("an export never replaces a file: choose another name")
+            failure.hint("an export never overwrites a file: choose another name")
         } else {
             failure
         }
@@ -192,7 +192,7 @@ pub(crate) fn export(args: &ExportArgs, context: &Context) -> CommandResult {
         format!(
             "wrote the repository's private keys to {path}\nAnyone with this file can read everything: \
              print it, or keep it where only you have access.\nTo open the repository with it: lifeboat \
-             --identity {path} …\nTo open an object with stock tools: age -d -i {path} OBJECT\n"
+             --identity {path} …\nTo open an object with standard tools: age -d -i {path} OBJECT\n"
         )
     })
 }
@@ -206,7 +206,7 @@ pub(crate) fn trust(args: &KeyTrustArgs, context: &Context) -> CommandResult {
     let (found, location) = (config.fingerprint(), client.location());
     found.check_pinned(&args.fingerprint, "the command line").map_err(|error| match error {
         ConfigError::PinSyntax { .. } => {
-            Failure::usage("that is not a fingerprint: it has 32 or 64 hexadecimal digits")
+            Failure::usage("invalid fingerprint: expected 32 or 64 hexadecimal digits")
         }
         _ => Failure::new(
             ErrorKind::Key,
@@ -224,7 +224,7 @@ pub(crate) fn trust(args: &KeyTrustArgs, context: &Context) -> CommandResult {
         format!("this machine now trusts {found} at {}\n", escape::text(&location))
     })?;
     if choice.fingerprint.is_some_and(|pinned| found.check_pinned(&pinned, "").is_err()) {
-        context.output.note("lifeboat: warning: the configuration pins another fingerprint: correct it too");
+        context.output.note("lifeboat: warning: the configuration pins a different fingerprint: update it too");
     }
     Ok(CommandOutcome::Done)
 }

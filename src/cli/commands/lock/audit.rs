@@ -1,4 +1,4 @@
-//! `lifeboat lock audit`: reports snapshots and objects that lose their lock soon, or have none.
+//! `lifeboat lock audit`: reports snapshots and objects whose locks expire soon or are missing.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -117,7 +117,7 @@ fn shortfall(audit: &StoreAudit, within: Duration) -> String {
     }
     let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != LockStatus::Covered).count();
     let mut text = format!(
-        "{name}: {missed} of {} not locked for {}; {} their lock before that, {} none or missing\n",
+        "{name}: {missed} of {} not locked for {}; {} their lock before then, {} no lock or cannot be found\n",
         format::counted(audit.snapshots.len() as u64, "snapshot is", "snapshots are"),
         format::duration(within),
         format::counted(audit.losing, "object loses", "objects lose"),
@@ -153,7 +153,7 @@ fn describe_audit(context: &Context, audit: &StoreAudit, within: Duration) -> St
             let missed = format!("{} of {snapshots} not locked for {asked}", format::count(missed));
             style.red(&missed).to_string()
         }
-        (false, false) => format!("locks nothing, and is not meant to ({snapshots}, {objects})"),
+        (false, false) => format!("locking is not configured, and nothing is locked ({snapshots}, {objects})"),
     };
     let mut text = format!("{name}: {verdict}\n");
     let is_shown =
@@ -187,7 +187,7 @@ fn list_uncovered(audit: &StoreAudit, text: &mut String) {
         let _ = writeln!(text, "    {} {state}", escape::text(&object.key));
     }
     if let Some(more) = named.checked_sub(OBJECTS_SHOWN as u64).filter(|more| *more > 0) {
-        let _ = writeln!(text, "    and {} more; --json names up to a thousand", format::count(more));
+        let _ = writeln!(text, "    and {} more; --json lists up to a thousand", format::count(more));
     }
 }
 
@@ -207,12 +207,12 @@ fn advice(audit: &StoreAudit, within: Duration) -> Vec<String> {
     let shown = |seconds: u64| format::duration(Duration::from_secs(seconds));
     match within.as_secs() {
         asked if asked >= lock_for => lines.push(format!(
-            "a lock lasts {} (lock-for), so nothing is ever locked for {}: ask for less, or raise lock-for",
+            "a lock lasts {} (lock-for), so nothing is ever locked for {}: use a shorter --within, or raise lock-for",
             shown(lock_for),
             shown(asked)
         )),
         asked if asked > renew => lines.push(format!(
-            "a lock is renewed when less than {} is left (half of lock-for): ask for no more than that, or \
+            "a lock is renewed when less than {} is left (half of lock-for): set --within to at most that, or \
              raise lock-for",
             shown(renew)
         )),
@@ -230,7 +230,7 @@ fn snapshot_line(snapshot: &SnapshotLockStatus) -> String {
             format!("cannot be restored: {}", escape::text(fault.as_deref().unwrap_or_default()))
         }
         (_, Some(until), _) => format!("locked until {}", format::timestamp(until)),
-        (_, None, _) => "something that it needs is not locked".to_owned(),
+        (_, None, _) => "depends on an object that is not locked".to_owned(),
     };
     format!("snapshot {id} of {host}, {time}: {state}")
 }

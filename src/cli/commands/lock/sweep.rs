@@ -82,12 +82,12 @@ fn sweep_all(
     };
     let (survey, _) = VersionSurvey::take(VersionHistory::read(places, None)?, &request, &opener, &working)
         .map_err(survey_failure)?;
-    let opened = survey.opened.as_ref().ok_or_else(|| refusal("a rotation of the keys is hidden"))?;
+    let opened = survey.opened.as_ref().ok_or_else(|| refusal("a key rotation is hidden"))?;
     if let Some(earlier) =
         sweep::displaced(&survey, opened).map_err(recover_failure)?.filter(|_| !args.earlier_repositories)
     {
         return Err(refusal(&format!("another repository was here before, with fingerprint {earlier}"))
-            .hint("`lifeboat recover` can bring it back; if it is not needed, add --earlier-repositories"));
+            .hint("`lifeboat recover` can restore it; if it is not needed, add --earlier-repositories"));
     }
     let plans =
         sweep::plan((&survey, opened), ages, context.clock.now(), &working).map_err(recover_failure)?;
@@ -116,7 +116,7 @@ fn sweep_all(
 
 fn refusal(why: &str) -> Failure {
     Failure::new(ErrorKind::Damage, format!("no version was destroyed, because {why}"))
-        .hint("`lifeboat recover` shows what can be brought back, and `lifeboat check` what is lost")
+        .hint("`lifeboat recover` shows what can be recovered, and `lifeboat check` shows what is lost")
 }
 
 fn row(place: &LockStore, plan: &SweepPlan, swept: VersionSweepStats) -> SweepRow {
@@ -140,12 +140,12 @@ fn report_kept(context: &Context, keys: &[String], what: &str) {
     const SHOWN: usize = 10;
     for key in keys.iter().take(SHOWN) {
         context.output.warning(&format!(
-            "{key} was {what}: all its versions are kept; bring it back with `lifeboat recover`"
+            "{key} was {what}: all its versions are kept; restore it with `lifeboat recover`"
         ));
     }
     if let Some(more) = keys.len().checked_sub(SHOWN).filter(|more| *more > 0) {
         let more = format::counted(more as u64, "more object", "more objects");
-        context.output.warn(&format!("warning: {more} {what}; --json names all"));
+        context.output.warn(&format!("warning: {more} {what}; --json lists all"));
     }
 }
 

@@ -42,7 +42,7 @@ fn resolve_name<'h>(
             let all = notified.chain(problems.iter().map(|one| format!("{}: {}", one.about, one.text)));
             let all: Vec<String> = all.map(|line| escape::text(&line).into_owned()).collect();
             if all.len() > 1 {
-                return Err(Failure::usage(format!("{} problems are open: name one", all.len()))
+                return Err(Failure::usage(format!("{} problems are open: specify one", all.len()))
                     .hint(all.join("\n  ")));
             }
         }

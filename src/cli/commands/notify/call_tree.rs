@@ -90,7 +90,7 @@ fn contacts(args: &CallTreeArgs, notifications: &Notifications) -> Result<Vec<St
             Some(NamedRecipient::Contact(_)) => contacts.push(name.clone()),
             Some(NamedRecipient::Group(group)) => contacts.extend(group.members.iter().cloned()),
             Some(NamedRecipient::Channel(_)) => {
-                return Err(Failure::usage(format!("{name} is a channel; name contacts or groups")));
+                return Err(Failure::usage(format!("{name} is a channel; specify contacts or groups")));
             }
             None => {
                 let error = NotifyError::NoRecipient(name.clone());

@@ -83,7 +83,7 @@ pub(crate) fn run(args: &OutboxArgs, context: &Context) -> CommandResult {
         }
         Some(OutboxAction::Drop(arg)) => {
             let entry = notifier.status(&arg.event).map_err(failed)?;
-            (notifier.drop_pending(&entry.event.id).map_err(failed)?, "given up")
+            (notifier.drop_pending(&entry.event.id).map_err(failed)?, "cancelled")
         }
     };
     context

@@ -51,9 +51,9 @@ pub(crate) fn run(args: &NotifyTestArgs, context: &Context) -> CommandResult {
             return Err(match nearest {
                 Some(name) => failure.hint(format!("did you mean {name}?")),
                 None if names.is_empty() => {
-                    failure.hint("the configuration names none: see lifeboat.toml(5)")
+                    failure.hint("none are configured: see lifeboat.toml(5)")
                 }
-                None => failure.hint(format!("there are {}", names.join(", "))),
+                None => failure.hint(format!("available names: {}", names.join(", "))),
             });
         }
     }

@@ -60,7 +60,7 @@ fn repeated_loads_error(loads: &RepeatedLoads) -> Failure {
     );
     let options: Vec<String> =
         loads.done.iter().map(|id| format!("--assume-done {}", escape::shell(id))).collect();
-    let hint = format!("to keep the present data, add {}; to load again, add --restart", options.join(" "));
+    let hint = format!("to keep the current data, add {}; to load again, add --restart", options.join(" "));
     Failure::new(ErrorKind::Waiting, text).hint(hint)
 }
 
@@ -128,12 +128,12 @@ fn warn(record: &RunRecord, context: &Context) {
     }
     if record.steps.iter().any(|step| step.cause == Some(FailureCause::Exists)) {
         context.output.warn(
-            "to replace existing databases, and LOSE what they have now, set `method = \"replace\"` in \
-             their component and apply the plan file again; `lifeboat database restore` loads single ones",
+            "to replace existing databases, and LOSE their current data, set `method = \"replace\"` in \
+             their component and apply the plan file again; `lifeboat database restore` loads individual databases",
         );
     }
     if record.steps.iter().any(|step| step.cause.is_some_and(FailureCause::is_acceptable)) {
-        context.output.warn("`accept = true` in its component puts a database with these errors in place");
+        context.output.warn("to use a database despite these errors, set `accept = true` in its component");
     }
     for warning in &record.warnings {
         context.output.warn(&escape::text(warning));

@@ -92,8 +92,8 @@ fn build_and_save(source: &str, file: &PlanFile, context: &Context) -> Result<Bu
     }
     for id in removed {
         context.output.note(&format!(
-            "removed the older plan {id} of this name, which was never applied: the newest {PLANS_KEPT} are \
-             kept; `lifeboat plan build --output FILE` keeps one for good"
+            "removed the older plan {id} with this name, which was never applied: the newest {PLANS_KEPT} are \
+             kept; `lifeboat plan build --output FILE` keeps a plan permanently"
         ));
     }
     Ok(plan)

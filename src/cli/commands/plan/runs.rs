@@ -185,7 +185,7 @@ fn resolve_run_id(name: &str, context: &Context, state_dir: &Path) -> Result<Str
         known = evidence::runs(&repository(context)?).map_err(to_failure)?;
         known.retain(|run| run.starts_with(name));
     }
-    let hint = "`lifeboat plan runs` lists the runs of this machine, with --repository all signed ones";
+    let hint = "`lifeboat plan runs` lists the runs of this machine, and --repository lists all signed runs";
     match known.as_slice() {
         [run] => Ok(run.clone()),
         [] => Err(Failure::usage(format!(

@@ -18,7 +18,7 @@ pub(crate) fn show(args: &PlanShowArgs, context: &Context) -> CommandResult {
     if let Some(run) = args.plan.as_deref().and_then(runs::id_of) {
         return match args.format {
             PlanFormat::Tree => runs::show(run, context),
-            _ => Err(Failure::usage("--format is for plans; a run has one format")),
+            _ => Err(Failure::usage("--format applies only to plans, not to runs")),
         };
     }
     let state_dir = context.state_dir()?;
@@ -89,7 +89,7 @@ pub(crate) fn verify(args: &PlanVerifyArgs, context: &Context) -> CommandResult 
         let document = object! { schema, plan: &plan.id, fits: found.is_empty(), changes: &found };
         context.output.document(&document)?;
     } else if found.is_empty() {
-        context.output.text(&format!("plan {} still fits\n", plan.short_id()))?;
+        context.output.text(&format!("plan {} is still valid\n", plan.short_id()))?;
     } else {
         let lines: Vec<String> = found.iter().map(|line| format!("{}\n", escape::text(line))).collect();
         context.output.text(&lines.concat())?;

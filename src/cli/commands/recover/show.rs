@@ -210,7 +210,7 @@ impl RecoverReport<'_> {
         let mut steps: Vec<(&VersionStack, ObjectChange)> = self.plan.steps(at).collect();
         steps.sort_by_key(|(stack, _)| stack.changed_at());
         let (Some((first, _)), Some((last, _))) = (steps.first(), steps.last()) else {
-            return format!("{title}: nothing that is needed was deleted or overwritten\n");
+            return format!("{title}: no needed object was deleted or overwritten\n");
         };
         let count = |wanted: ObjectChange| {
             format::count(steps.iter().filter(|(_, change)| *change == wanted).count() as u64)
@@ -234,7 +234,7 @@ impl RecoverReport<'_> {
         text.push_str(&list(steps.iter().map(line), shown));
         if let Some(done) = self.applied.get(number) {
             text.push_str(&format!(
-                "    brought back: {} by removing markers, {} by writing them again ({}); {} hidden\n",
+                "    recovered: {} by removing delete markers, {} by rewriting ({}); {} hidden\n",
                 format::count(done.undeleted),
                 format::count(done.rewritten),
                 format::size(done.rewritten_bytes),
@@ -249,12 +249,12 @@ impl RecoverReport<'_> {
         let (revival, mut text) = (&self.plan.revival, String::new());
         let line = |DroppedSnapshot { snapshot, since }: &DroppedSnapshot| {
             let since =
-                since.map(|time| format!(", given up at {}", format::timestamp(time))).unwrap_or_default();
+                since.map(|time| format!(", forgotten at {}", format::timestamp(time))).unwrap_or_default();
             let (id, host) = (snapshot.id.short(), escape::text(&snapshot.host));
-            format!("{id} of {host}, made at {}{since}", format::timestamp(snapshot.time))
+            format!("{id} of {host}, created at {}{since}", format::timestamp(snapshot.time))
         };
         for (all, what) in
-            [(&revival.revived, "to bring back"), (&revival.broken, "whose data is gone in part")]
+            [(&revival.revived, "to recover"), (&revival.broken, "whose data is partly lost")]
         {
             if !all.is_empty() {
                 let count = format::counted(all.len() as u64, "forgotten snapshot", "forgotten snapshots");
@@ -263,7 +263,7 @@ impl RecoverReport<'_> {
         }
         if revival.has_broken_protected && self.as_of.is_none() {
             text.push_str(
-                "that includes a protected one; if you gave it up yourself, name a later time with --as-of\n",
+                "this includes a protected snapshot; if you forgot it on purpose, specify a later time with --as-of\n",
             );
         }
         if !revival.protections.is_empty() {
@@ -274,13 +274,13 @@ impl RecoverReport<'_> {
             let count = format::counted(revival.earlier as u64, "snapshot was", "snapshots were");
             let command = command(&["--apply"]);
             text.push_str(&format!(
-                "{count} forgotten before that time; if a thief did that too: {command}\n"
+                "{count} forgotten before that time; if an attacker did that too: {command}\n"
             ));
         }
         let left_out =
             self.plan.left_out.iter().map(|key| format!("{} was removed", escape::text(key.as_str())));
         if !self.plan.left_out.is_empty() {
-            text.push_str(&format!("key slots that only --keys brings back:\n{}", list(left_out, shown)));
+            text.push_str(&format!("key slots that only --keys restores:\n{}", list(left_out, shown)));
         }
         text
     }
@@ -294,15 +294,17 @@ impl RecoverReport<'_> {
         match &self.outcome {
             RecoverOutcome::Planned if self.plan.is_empty() => String::new(),
             RecoverOutcome::Planned => format!(
-                "nothing was changed; to bring it back: {again}\nto read it as it was, give other commands --as-of {}\n",
+                "nothing was changed; to recover the repository: {again}\n\
+                to read its earlier state, run other commands with --as-of {}\n",
                 format::rfc3339(self.time())
             ),
             RecoverOutcome::Failed | RecoverOutcome::Stopped(_) => {
-                format!("the recovery is not complete; to go on: {again}\n")
+                format!("the recovery is not complete; to continue: {again}\n")
             }
             RecoverOutcome::Unverified => {
                 format!(
-                    "the objects are back, but the recovery is not complete or proved; with a maintainer's or restorer's key: {again}\n"
+                    "the objects are restored, but the recovery is not complete or verified; \
+                    run this with a maintainer's or restorer's key: {again}\n"
                 )
             }
             RecoverOutcome::Verified { proof, is_behind } => {
@@ -319,18 +321,18 @@ impl RecoverReport<'_> {
         if proof.is_ok() && !self.has_lost_snapshots(proof) {
             let accepted = match with(CheckSeverity::Accepted).count() {
                 0 => "",
-                _ => " but that which somebody has accepted, see `lifeboat check`",
+                _ => " except accepted damage, see `lifeboat check`",
             };
             let behind = if is_behind { "a replica is still behind: lifeboat replica sync\n" } else { "" };
             return format!("opened as on a new machine: {snapshots}, no damage{accepted}\n{behind}");
         }
         let damage = with(CheckSeverity::Damage).map(|one| format!("{}: {}", one.object, one.what));
         let missing = proof.missing.iter().map(|id| format!("snapshot {} is not listed", id.short()));
-        let absent = proof.absent.iter().map(|key| format!("{key} is not there"));
+        let absent = proof.absent.iter().map(|key| format!("{key} is missing"));
         let lines = damage.chain(missing).chain(absent).map(|line| escape::text(&line).into_owned());
         format!(
-            "opened as on a new machine: {snapshots}, and NOT EVERYTHING IS BACK\n{}`lifeboat check` says what that \
-             costs, and what to type next\n",
+            "opened as on a new machine: {snapshots}, and NOT EVERYTHING WAS RECOVERED\n{}`lifeboat check` shows what is \
+             affected, and what to run next\n",
             list(lines, shown)
         )
     }
@@ -346,7 +348,7 @@ fn list(mut lines: impl Iterator<Item = String>, shown: usize) -> String {
     match lines.count() {
         0 => {}
         more => {
-            text.push_str(&format!("    and {} more; --verbose names them\n", format::count(more as u64)))
+            text.push_str(&format!("    and {} more; --verbose lists them\n", format::count(more as u64)))
         }
     }
     text

@@ -37,15 +37,15 @@ pub(crate) fn warn(
     let time = format::rfc3339(clean);
     if !published.is_empty() {
         context.output.warning(&format!(
-            "published since {time}: {}; a new machine would run their commands; if a thief did that, take the \
-             earlier ones with `lifeboat bootstrap --as-of {time}`, and publish them again",
+            "published since {time}: {}; a new machine would run their commands; if an attacker did that, restore the \
+             earlier versions with `lifeboat bootstrap --as-of {time}`, and publish them again",
             Vec::from_iter(published).join(", ")
         ));
     }
     let slots = later.iter().filter_map(|key| slots::slot_name(key));
     for slot in slots.filter(|slot| *slot != repository.keyring().origin()).map(escape::text) {
         context.output.warning(&format!(
-            "key slot {slot} was added since {time}; if a thief did that: lifeboat key remove {slot}"
+            "key slot {slot} was added since {time}; if an attacker did that: lifeboat key remove {slot}"
         ));
     }
     Ok(())
@@ -60,7 +60,7 @@ fn warn_of_rewritten(context: &Context, plan: &RecoverPlan, repository: &Reposit
         if let Some(original) = snapshot.replaces.filter(|id| revived.contains(id)) {
             let (original, own) = (original.short(), snapshot.id.short());
             context.output.warning(&format!(
-                "{original} is back, but its rewritten version {own} still takes its place; if a thief made that: \
+                "{original} is recovered, but its rewritten version {own} still replaces it; if an attacker rewrote it: \
                  lifeboat forget {own}"
             ));
         }
@@ -83,7 +83,7 @@ fn warn_of_silenced(
         if is_silent && context.global.as_of.is_none_or(is_since) {
             let host = escape::text(&note.host);
             context.output.warning(&format!(
-                "{host} was retired or paused, and raises no alarms; if a thief did that: lifeboat host resume {host}"
+                "{host} was retired or paused, and raises no alarms; if an attacker did that: lifeboat host resume {host}"
             ));
         }
     }

@@ -71,19 +71,19 @@ pub(crate) fn print_result(
         let count = format::counted(copies.added.len() as u64, "object", "objects");
         lines.push(format!("{count} copied to the replicas that lacked them"));
     }
-    lines.extend(report.objects_mended.iter().map(|name| format!("{name} written again")));
-    lines.extend(report.leftovers_deleted.iter().map(|name| format!("what was left of {name} removed")));
+    lines.extend(report.objects_mended.iter().map(|name| format!("{name} rewritten")));
+    lines.extend(report.leftovers_deleted.iter().map(|name| format!("remains of {name} removed")));
     lines.extend(repair_objects::sidecars_added_line(report.sides_added));
     if report.chunks_rescued > 0 {
         let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
         lines.push(format!("{chunks} copied out of damaged packs"));
     }
     lines.push(format!(
-        "{} put back into the index, {} replaced",
+        "{} added back to the index, {} replaced",
         format::counted(report.packs_indexed, "pack", "packs"),
         format::counted(report.segments_replaced, "damaged segment", "damaged segments"),
     ));
-    lines.extend(report.kept_aside.iter().map(|place| format!("what was there before is kept as {place}")));
+    lines.extend(report.kept_aside.iter().map(|place| format!("the previous contents are kept as {place}")));
     let would = if is_dry_run { "would be done: " } else { "" };
     context
         .output

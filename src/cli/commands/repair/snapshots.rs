@@ -78,7 +78,7 @@ pub(crate) fn repair(
                 (lost, Some("it is protected"), Remedy::GiveUpData)
             }
             Err(error) if error.affects_one_snapshot() && error.kind() == ErrorKind::Damage => {
-                (LostEntries::default(), Some("its top directory cannot be read"), Remedy::forget(old.id))
+                (LostEntries::default(), Some("its root directory cannot be read"), Remedy::forget(old.id))
             }
             lost => (lost?, None, Remedy::GiveUpData),
         };
@@ -102,7 +102,7 @@ pub(crate) fn repair(
     Ok(())
 }
 
-/// Names what each snapshot has lost.
+/// Lists what each snapshot has lost.
 pub(crate) fn text(found: &[DamagedSnapshot]) -> String {
     let mut lines = Vec::new();
     for DamagedSnapshot { new, lost, fault, name, .. } in found {
@@ -121,7 +121,7 @@ pub(crate) fn text(found: &[DamagedSnapshot]) -> String {
     if !found.is_empty() && found.iter().all(|one| one.new.is_some()) {
         lines.push(
             "`lifeboat prune --max-unused 0%` deletes the damaged snapshots and packs; until then, \
-             `lifeboat undelete` brings the snapshots back"
+             `lifeboat undelete` recovers the snapshots"
                 .into(),
         );
     }

@@ -14,23 +14,23 @@ use crate::cli::commands::replica::{ReplicaSyncArgs, status, sync};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReplicaAddArgs {
-    /// Its name
+    /// The replica's name
     #[arg(value_name = "NAME")]
     pub name: String,
 
-    /// Its location, unless it is in the configuration already
+    /// The replica's location, unless it is in the configuration already
     #[arg(long, value_name = "URL")]
     pub url: Option<String>,
 
-    /// Its failure domain
+    /// The replica's failure domain
     #[arg(long, value_name = "ZONE")]
     pub zone: Option<String>,
 
-    /// It gets everything, but no write waits for it
+    /// The replica receives all data, but writes do not wait for it
     #[arg(long)]
     pub mirror: bool,
 
-    /// Its share of the reads
+    /// The replica's share of the reads
     #[arg(long, value_name = "N")]
     pub weight: Option<u32>,
 }
@@ -64,7 +64,7 @@ fn extend(args: &ReplicaAddArgs, choice: &mut RepositoryChoice) -> Result<Option
         (None, Some(url)) => url,
         (None, None) => {
             return Err(Failure::usage(format!("the configuration has no replica `{name}`"))
-                .hint("give its location with --url, or add it to the configuration first"));
+                .hint("specify its location with --url, or add it to the configuration first"));
         }
         (Some(known), Some(url)) if known.url != *url => {
             return Err(Failure::usage(format!("replica `{name}` is at {}", escape::text(&known.url))));

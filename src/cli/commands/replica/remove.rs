@@ -76,7 +76,7 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
             text.push_str("Contents were not compared; `lifeboat replica sync --deep` does that.\n");
         }
         if only_here.is_empty() {
-            text.push_str(&format!("Next: take {name} out of the configuration of every host.\n"));
+            text.push_str(&format!("Next: remove {name} from the configuration of every host.\n"));
         }
         context.output.text(&text)?;
     }
@@ -85,9 +85,9 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
 
 /// The error for an unreadable replica, which may hold the last copy of an object.
 fn unreadable(name: &str) -> Failure {
-    let message = format!("{name} cannot be read, and may have the only copy of something: connect it first");
+    let message = format!("{name} cannot be read, and may have the only copy of an object: connect it first");
     Failure::new(ErrorKind::Failed, message).hint(
-        "if it is lost for good, take it out of the configuration; `lifeboat check` then shows whether the \
+        "if it is permanently lost, remove it from the configuration; `lifeboat check` then shows whether the \
          others lack anything",
     )
 }
@@ -143,7 +143,7 @@ fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failu
     alias.map_or(Ok(()), |other| {
         let (name, other) = (&members[at].spec.name, &members[other].spec.name);
         Err(Failure::usage(format!("{name} and {other} are the same store: nothing was deleted"))
-            .hint(format!("take {name} out of the configuration")))
+            .hint(format!("remove {name} from the configuration")))
     })
 }
 

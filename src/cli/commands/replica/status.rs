@@ -204,7 +204,7 @@ pub(crate) fn summary(comparison: &ReplicaComparison) -> String {
     let mut text = String::new();
     let away: Vec<&str> =
         comparison.replicas.iter().filter(|one| !one.is_reachable).map(|one| one.name.as_str()).collect();
-    let unjudged = format!("cannot be judged while {} cannot be reached", away.join(" and "));
+    let unjudged = format!("cannot be evaluated while {} cannot be reached", away.join(" and "));
     for one in &comparison.replicas {
         let mut line = |what: String| {
             text.push_str(&escape::text(&format!("{}: {what}", one.name)));
@@ -249,7 +249,7 @@ pub(crate) fn summary(comparison: &ReplicaComparison) -> String {
     }
     if has_extra {
         text.push_str(
-            "If something was not deleted on purpose, `lifeboat replica sync --from NAME` brings it back.\n",
+            "If something was not deleted on purpose, `lifeboat replica sync --from NAME` restores it.\n",
         );
     }
     text

@@ -69,7 +69,7 @@ pub(super) fn run_with(
     }
     if let Some(unknown) = args.names.iter().chain(&args.from).find(|name| !names.contains(&name.as_str())) {
         return Err(Failure::usage(format!("there is no replica `{unknown}`"))
-            .hint(format!("there are: {}", names.join(", "))));
+            .hint(format!("available replicas: {}", names.join(", "))));
     }
     for spec in choice.replicas.iter().filter(|spec| args.names.contains(&spec.name)) {
         ensure_mounted(context, &spec.url)?;

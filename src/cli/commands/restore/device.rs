@@ -143,7 +143,7 @@ fn image(
         (Some(path), _) | (None, [path]) => path.clone(),
         _ => {
             let sources = escape::text(&format::paths(&snapshot.sources)).into_owned();
-            return Err(Failure::usage("name the saved disk to restore: SNAP:PATH")
+            return Err(Failure::usage("specify the saved disk to restore: SNAP:PATH")
                 .hint(format!("the sources of {} are: {sources}", snapshot.id.short())));
         }
     };
@@ -153,7 +153,7 @@ fn image(
         other => {
             let kind = kind_word(other.map_or(EntryKind::Dir, |entry| entry.kind));
             Err(Failure::from(BrowseError::NotFile { path: shown, kind })
-                .hint("--to-device takes an image file, or a disk that was named as a source of the backup"))
+                .hint("--to-device takes an image file, or a disk that was a source of the backup"))
         }
     }
 }
@@ -181,7 +181,7 @@ fn confirm(args: &Args, context: &Context, target: &DeviceTarget<'_>, to: &Path)
     }
     let to = escape::path(to);
     Err(Failure::new(ErrorKind::Waiting, format!("nobody has confirmed that {to} may be overwritten")).hint(
-        format!("look at it with lsblk; if it is the right one, add --confirm {to}, or use a terminal"),
+        format!("check it with lsblk; if it is the right device, add --confirm {to}, or use a terminal"),
     ))
 }
 

@@ -38,7 +38,7 @@ pub(crate) fn confirm(args: &Args, context: &Context, plan: &RestorePlan) -> Res
         _ => ErrorKind::Waiting,
     };
     Err(Failure::new(kind, "nothing was restored").hint(
-        "--overwrite never restores only what is missing; --target DIR restores into another directory",
+        "`--overwrite never` restores only missing files; `--target DIR` restores into another directory",
     ))
 }
 

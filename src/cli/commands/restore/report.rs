@@ -88,7 +88,7 @@ fn list(
     }
     let more = count.saturating_sub(FAILURES_LISTED_MAX as u64);
     if more > 0 {
-        context.output.warn(&format!("{word} {} more; --json names them", format::count(more)));
+        context.output.warn(&format!("{word} {} more; --json lists them", format::count(more)));
     }
 }
 

@@ -44,7 +44,7 @@ pub(crate) fn resumed_or_chosen(
         let is_it = |one: &Snapshot| one.id == *id && series(one) == series(&snapshot);
         if let Some(earlier) = snapshot_list.snapshots.into_iter().find(is_it) {
             context.output.note(&format!(
-                "continuing the restore of {}, which was interrupted; --no-resume --delete takes {} instead",
+                "continuing the restore of {}, which was interrupted; --no-resume --delete restores {} instead",
                 describe(&earlier),
                 snapshot.id.short()
             ));
@@ -67,8 +67,8 @@ pub(crate) fn discard_journals(
     }
     let ids: Vec<String> = interrupted.iter().map(|(id, _)| id.short()).collect();
     context.output.warn(&format!(
-        "a restore of snapshot {} to the same place was interrupted: files found only in that snapshot are \
-         still there; to remove them, repeat this with --delete",
+        "a restore of snapshot {} to the same target was interrupted: files found only in that snapshot are \
+         still there; to remove them, repeat the command with --delete",
         ids.join(", ")
     ));
     Ok(Some(ErrorKind::Partial))

@@ -27,10 +27,10 @@ use crate::cli::commands::runbook::status::find_in_repository;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApproveArgs {
-    /// The run (default: the only one that waits)
+    /// The run (default: the only one that is waiting)
     #[arg(value_name = "RUN")]
     pub run: Option<String>,
-    /// The step (default: the only one that waits)
+    /// The step (default: the only one that is waiting)
     #[arg(value_name = "STEP")]
     pub step: Option<String>,
     /// Refuse instead
@@ -46,10 +46,10 @@ pub struct ApproveArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct RunbookAckArgs {
-    /// The run (default: the only one that waits)
+    /// The run (default: the only one that is waiting)
     #[arg(value_name = "RUN")]
     pub run: Option<String>,
-    /// The step (default: the only one that waits)
+    /// The step (default: the only one that is waiting)
     #[arg(value_name = "STEP")]
     pub step: Option<String>,
     /// A note for the journal, such as what you saw
@@ -61,7 +61,7 @@ pub struct RunbookAckArgs {
     /// The option you choose
     #[arg(long, value_name = "VALUE", conflicts_with = "failed")]
     pub choose: Option<String>,
-    /// Report that it could not be done
+    /// Report that the step could not be done
     #[arg(long)]
     pub failed: bool,
     /// Your name (default: your user name)
@@ -146,7 +146,7 @@ pub(crate) fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
                     .iter()
                     .for_each(|notifications| close_questions(notifications, &run));
             }
-            report_answer(context, &run, &answer, false, "it is over")
+            report_answer(context, &run, &answer, false, "the run has ended")
         }
         Err(_) => submit(&run, answer, context),
     }
@@ -189,9 +189,9 @@ fn resolve(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(
     let Some(named) = run else {
         return match waiting("").as_slice() {
             [only] => Ok((only.clone(), step)),
-            [] => Err(Failure::usage("no run on this machine waits for anybody")
-                .hint("name the run if it is on another machine; the message that asked has the command")),
-            several => Err(Failure::usage(format!("{} runs wait for somebody: name one", several.len()))
+            [] => Err(Failure::usage("no run on this machine is waiting for an answer")
+                .hint("if the run is on another machine, specify it; the notification contains the command")),
+            several => Err(Failure::usage(format!("{} runs are waiting for an answer: specify one", several.len()))
                 .hint(several.join(", "))),
         };
     };
@@ -237,7 +237,7 @@ fn resolve_step(answer: &mut OperatorAnswer, read: &LoadedRun) -> Result<(), Fai
     answer.step = found.ok_or_else(|| {
         let waiting: Vec<&str> = read.state.waiting().map(|(path, _)| path).collect();
         let failure = Failure::usage(match answer.step.as_str() {
-            "" => "say which step".to_owned(),
+            "" => "specify a step".to_owned(),
             step => format!("step {step} has not begun, or does not exist"),
         });
         if waiting.is_empty() {
@@ -274,7 +274,7 @@ fn submit_via_repository(
         Err(error) => return Err(error),
     };
     archive.answer(&run, &answer)?;
-    report_answer(context, &run, &answer, false, "the run fetches it from the repository")
+    report_answer(context, &run, &answer, false, "the run fetches the answer from the repository")
 }
 
 fn report_answer(

@@ -16,7 +16,7 @@ use recovery::runbook::runs::RunStore;
 /// Options that `run` and `resume` share.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ExecutionArgs {
-    /// Do not wait for people: end with exit status 13 if only they can continue
+    /// Do not wait for people: exit with status 13 if the run cannot continue without them
     #[arg(long)]
     pub no_wait: bool,
     /// Do not use the repository for claims, copies of the journal, or answers
@@ -55,7 +55,7 @@ pub(crate) fn expect_same_repository(context: &Context, runs: &RunStore, run: &s
             Ok(())
         }
         _ => Err(Failure::usage(used).hint(format!(
-            "add --repo {}, or name another repository to switch to it",
+            "add --repo {}, or specify another repository to switch to it",
             escape::shell(&before)
         ))),
     }
@@ -77,7 +77,7 @@ pub(crate) fn archive(context: &Context, role: Role) -> Result<Option<RunArchive
 pub(crate) fn require_archive(context: &Context) -> Result<RunArchive, Failure> {
     archive(context, Role::Maintainer)?.ok_or_else(|| {
         Failure::usage("no repository can be opened without a prompt")
-            .hint("name it with --repo and --identity")
+            .hint("specify the repository with --repo and --identity")
     })
 }
 

@@ -223,7 +223,7 @@ fn sync_journal(mut journal_sync: JournalSync, view: &RunView, interrupt: &Inter
         match copied.map(drop).map_err(RunbookError::Evidence).and(collected) {
             Ok(()) => has_problems = false,
             Err(RunbookError::Evidence(EvidenceError::Taken { .. })) => {
-                view.note("another host has taken over this run, so it ends here");
+                view.note("another host has taken over this run, so it stops on this host");
                 interrupt.set();
                 return;
             }

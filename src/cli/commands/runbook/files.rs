@@ -50,7 +50,7 @@ pub(crate) fn publish(args: &RunbookNamesArgs, context: &Context) -> CommandResu
         if let Some(text) = texts.get(name)
             && lint::has_errors(&lint::lint(name, text, &known).1)
         {
-            return Err(Failure::usage(format!("cannot publish the runbook {name}: it has mistakes"))
+            return Err(Failure::usage(format!("cannot publish the runbook {name}: it has errors"))
                 .hint(format!("`lifeboat runbook lint {name}` lists them")));
         }
     }
@@ -79,7 +79,7 @@ pub(crate) fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
     let names = if args.names.is_empty() { &published } else { &args.names };
     if names.is_empty() {
         return Err(Failure::usage("the repository has no runbooks")
-            .hint("`lifeboat runbook init` writes starters, `lifeboat runbook publish` keeps them there"));
+            .hint("`lifeboat runbook init` writes examples, and `lifeboat runbook publish` stores them in the repository"));
     }
     let dir = dir(&args.place, context)?;
     let mut rows = Vec::new();
@@ -118,7 +118,7 @@ fn fetch_one(
     dir: &Path,
 ) -> Result<(PublishedRow, String), Failure> {
     if !library::is_runbook_name(name) {
-        return Err(Failure::usage(format!("{name:?} is not a name for a runbook")));
+        return Err(Failure::usage(format!("{name:?} is not a valid runbook name")));
     }
     let (client, keyring) = (repository.client(), repository.keyring());
     let found = library::fetch(client, keyring, name, args.version).map_err(|error| match error {

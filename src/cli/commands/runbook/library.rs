@@ -58,7 +58,7 @@ pub struct RunbookShowArgs {
     /// The format
     #[arg(long, value_name = "FORMAT", value_parser = one_of(FORMATS), default_value = "tree")]
     pub format: RunbookFormat,
-    /// Write it to a file
+    /// Write the output to a file
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
     #[command(flatten)]
@@ -80,7 +80,7 @@ pub(crate) fn dir(args: &RunbookDirArgs, context: &Context) -> Result<PathBuf, F
     let base = beside.as_deref().and_then(Path::parent).map(Path::to_owned);
     let own = context.environment.default_dir(BaseDirectory::Configuration);
     let base = base.or(own).ok_or_else(|| {
-        Failure::usage("there is no configuration directory for runbooks").hint("name a directory with --dir")
+        Failure::usage("there is no configuration directory for runbooks").hint("specify a directory with --dir")
     })?;
     Ok(base.join("runbooks"))
 }
@@ -91,7 +91,7 @@ fn select_runbooks(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)
     if names.is_empty() {
         return if there.is_empty() {
             Err(Failure::usage(format!("there are no runbooks in {}", escape::path(dir)))
-                .hint("`lifeboat runbook init` writes starters"))
+                .hint("`lifeboat runbook init` writes examples"))
         } else {
             Ok(there)
         };
@@ -116,8 +116,8 @@ pub(crate) fn init(args: &RunbookInitArgs, context: &Context) -> CommandResult {
     for name in &args.names {
         let names: Vec<&str> = STARTERS.iter().map(|starter| starter.name).collect();
         let unknown = || {
-            Failure::usage(format!("there is no starter named {name}"))
-                .hint(format!("there are {}", names.join(", ")))
+            Failure::usage(format!("there is no example runbook named {name}"))
+                .hint(format!("available examples: {}", names.join(", ")))
         };
         wanted.push(starter(name).ok_or_else(unknown)?);
     }
@@ -184,7 +184,7 @@ pub(crate) fn list(args: &RunbookDirArgs, context: &Context) -> CommandResult {
     if runbooks.is_empty() {
         context
             .output
-            .note(&format!("no runbooks in {}; `lifeboat runbook init` writes starters", escape::path(&dir)));
+            .note(&format!("no runbooks in {}; `lifeboat runbook init` writes examples", escape::path(&dir)));
         return Ok(CommandOutcome::Done);
     }
     let mut table = TextTable::from_header("RUNBOOK  TITLE…  #STEPS  LINT  LAST RUN…");
@@ -192,7 +192,7 @@ pub(crate) fn list(args: &RunbookDirArgs, context: &Context) -> CommandResult {
         let lint = match (listed.errors, listed.warnings) {
             (0, 0) => "ok".to_owned(),
             (0, warnings) => format::counted(warnings as u64, "warning", "warnings"),
-            (errors, _) => format::counted(errors as u64, "mistake", "mistakes"),
+            (errors, _) => format::counted(errors as u64, "error", "errors"),
         };
         let last = match (&listed.last_run, listed.last_state) {
             (Some(run), Some(state)) => format!("{run}: {state}"),
@@ -250,7 +250,7 @@ pub(crate) fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult 
                 0 => String::new(),
                 count => format!(", {}", format::counted(count, "warning", "warnings")),
             };
-            text.push_str(&format!("{}: no mistakes{warnings}\n", one.name));
+            text.push_str(&format!("{}: no errors{warnings}\n", one.name));
         }
     }
     context.output.text(&text)?;
@@ -263,7 +263,7 @@ pub(crate) fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
     let runbooks = read::read_all(&texts);
     let (runbook, findings) = lint::lint(&args.name, &texts[&args.name], &lint_context(&dir, context));
     if lint::has_errors(&findings) {
-        context.output.warn(&format!("warning: {} has mistakes; see `lifeboat runbook lint`", args.name));
+        context.output.warn(&format!("warning: {} has errors; see `lifeboat runbook lint`", args.name));
     }
     let planned = plan_for_printing(&runbook, &runbooks);
     if context.output.json {

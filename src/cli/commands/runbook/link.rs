@@ -18,13 +18,13 @@ pub struct LinkArgs {
     /// The run
     #[arg(value_name = "RUN")]
     pub run: String,
-    /// The step that waits
+    /// The step that is waiting
     #[arg(value_name = "STEP")]
     pub step: String,
     /// The person who gets the links
     #[arg(long = "for", value_name = "NAME")]
     pub whose: String,
-    /// How long they are valid
+    /// How long the links are valid
     #[arg(long, value_name = "DURATION", default_value = "8h",
           value_parser = config::values::parse_duration)]
     pub within: std::time::Duration,
@@ -35,13 +35,13 @@ pub struct LinkArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct RunbookServeArgs {
-    /// The address to listen at
+    /// The address to listen on
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8390")]
     pub listen: SocketAddr,
-    /// The URL by which people reach the server, for links in messages
+    /// The server's public URL, for links in messages
     #[arg(long, value_name = "BASE_URL", value_parser = parse_base_url)]
     pub public_url: Option<String>,
-    /// Allow other addresses than loopback, because a TLS proxy stands in front
+    /// Allow non-loopback addresses, because the server is behind a TLS proxy
     #[arg(long, requires = "public_url")]
     pub behind_proxy: bool,
 }
@@ -73,7 +73,7 @@ fn parse_base_url(text: &str) -> Result<String, String> {
         // Anyone who intercepts a link could use it to answer.
         Some(rest) if is_clear(rest) => Err(format!("{UNENCRYPTED_WARNING}; use https://")),
         Some(_) => Ok(text.trim_end_matches('/').to_owned()),
-        None => Err("not the beginning of a URL such as https://ops.example.com/lifeboat".into()),
+        None => Err("expected a base URL such as https://ops.example.com/lifeboat".into()),
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     };
     let base = args.public_url.clone().or(runs.served_url()).ok_or_else(|| {
         Failure::usage("no server is running for answers by link")
-            .hint("run `lifeboat runbook serve`, or give its address with --public-url")
+            .hint("run `lifeboat runbook serve`, or pass its address with --public-url")
     })?;
     let links = LinkSigner::open(&state_dir)?;
     let expires = context.clock.now().seconds.saturating_add_unsigned(args.within.as_secs());
@@ -131,7 +131,7 @@ pub(crate) fn serve(args: &RunbookServeArgs, context: &Context) -> CommandResult
         let url = args.public_url.clone().unwrap_or_else(|| format!("http://{address}"));
         let url = url.trim_end_matches('/').to_owned();
         if let Err(error) = runs.set_served_url(Some(&url)) {
-            context.output.warn(&format!("warning: messages carry no links: {error}"));
+            context.output.warn(&format!("warning: messages will contain no links: {error}"));
         }
         if context.output.json {
             let address = address.to_string();
@@ -140,7 +140,7 @@ pub(crate) fn serve(args: &RunbookServeArgs, context: &Context) -> CommandResult
             // Keep serving answers even if standard output is closed.
             let _ = context.output.document(&line);
         } else {
-            context.output.note(&format!("listening at {address}, reached as {url}"));
+            context.output.note(&format!("listening on {address}, public URL {url}"));
         }
     });
     // Stop advertising the URL (best effort): links are dead once the server stops.
@@ -173,6 +173,6 @@ mod tests {
         ] {
             assert!(parse_base_url(unfit).unwrap_err().contains("unencrypted"), "{unfit}");
         }
-        assert!(parse_base_url("ops.example.com").unwrap_err().contains("beginning of a URL"));
+        assert!(parse_base_url("ops.example.com").unwrap_err().contains("expected a base URL"));
     }
 }

@@ -22,7 +22,7 @@ pub(crate) fn inputs(
     for word in typed {
         let (name, value) = word
             .split_once('=')
-            .ok_or_else(|| Failure::usage(format!("--input {word}: an input is NAME=VALUE")))?;
+            .ok_or_else(|| Failure::usage(format!("--input {word}: expected NAME=VALUE")))?;
         let input = runbook.inputs.iter().find(|input| input.name == name);
         let Some(input) = input else {
             let names: Vec<&str> = runbook.inputs.iter().map(|input| input.name.as_str()).collect();
@@ -49,7 +49,7 @@ pub(crate) fn inputs(
                 };
                 let answer = context
                     .output
-                    .prompt(&format!("{} ({}): ", input.name, escape::text(&help)), "give it with --input")?;
+                    .prompt(&format!("{} ({}): ", input.name, escape::text(&help)), "pass it with --input")?;
                 let value = input.value.kind.parse(&answer);
                 given.insert(input.name.clone(), value.map_err(Failure::usage)?);
             }

@@ -20,10 +20,10 @@ pub struct ReportArgs {
     /// The run
     #[arg(value_name = "RUN", default_value = "latest")]
     pub run: String,
-    /// The format; --json gives a document
+    /// The format; --json prints a JSON document
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "markdown")]
     pub format: RunbookReportFormat,
-    /// Write it to a file
+    /// Write the report to a file
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Compare with the copy in the repository as well

@@ -26,19 +26,19 @@ use crate::cli::commands::runbook::library::{RunbookDirArgs, dir};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ResumeArgs {
-    /// The run: its id, the beginning of one, or `latest` (default: the only unfinished one)
+    /// The run: its id, an id prefix, or `latest` (default: the only unfinished one)
     #[arg(value_name = "RUN")]
     pub run: Option<String>,
-    /// Treat a failed step, or one in doubt, as done, optionally with its output
+    /// Treat a failed step, or a step with an unknown outcome, as done, optionally with its output
     #[arg(long, value_name = "STEP[=OUTPUT]")]
     pub done: Vec<String>,
-    /// Run a step in doubt again
+    /// Rerun a step whose outcome is unknown
     #[arg(long, value_name = "STEP")]
     pub repeat: Vec<String>,
     /// Take over the run from another host
     #[arg(long, requires = "run", conflicts_with = "no_repository")]
     pub take_over: bool,
-    /// The reason for taking it over, for the journal and the report
+    /// The reason for the takeover, for the journal and the report
     #[arg(long, value_name = "TEXT", requires = "take_over")]
     pub reason: Option<String>,
     #[command(flatten)]
@@ -57,7 +57,7 @@ pub(crate) fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
         (true, Some(archive)) => take_over(args, &runs, archive, context)?,
         (true, None) => {
             return Err(Failure::usage("taking over a run needs the repository")
-                .hint("name it with --repo, and its key with --identity"));
+                .hint("specify it with --repo, and its key with --identity"));
         }
         (false, _) if args.run.is_none() => only_open(&runs)?,
         (false, _) => runs.find(run_argument(args)).map_err(|error| {
@@ -121,9 +121,9 @@ fn catch_up(run: &str, runs: &RunStore, archive: &RunArchive) -> Result<(), Fail
         return Ok(());
     }
     let hint = if shared == own.len() {
-        "--take-over continues it here, from where they have got to"
+        "--take-over continues the run here, from the point that the other host has reached"
     } else {
-        "it has gone on here too; --no-repository continues it regardless, and may repeat their steps"
+        "the run has also progressed here; --no-repository continues it anyway, and may repeat the other host's steps"
     };
     let (operator, host) = (escape::text(&copy.state.operator), escape::text(&copy.state.host));
     Err(Failure::new(ErrorKind::Busy, format!("{operator} has taken over run {run}, on {host}")).hint(hint))
@@ -141,8 +141,8 @@ fn only_open(runs: &RunStore) -> Result<String, Failure> {
         [one] => Ok(one.clone()),
         [] => Err(Failure::usage("no run is unfinished on this machine")
             .hint("`lifeboat runbook history --repository` lists those of other machines")),
-        several => Err(Failure::usage("several runs are unfinished; name one of them")
-            .hint(format!("there are {}", several.join(", ")))),
+        several => Err(Failure::usage("several runs are unfinished; specify one")
+            .hint(format!("unfinished runs: {}", several.join(", ")))),
     }
 }
 

@@ -24,10 +24,10 @@ use crate::cli::commands::runbook::view::{RunView, waiting_lines};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct RunbookStatusArgs {
-    /// The run: its id, the beginning of one, or `latest` (default: all open runs)
+    /// The run: its id, an id prefix, or `latest` (default: all open runs)
     #[arg(value_name = "RUN")]
     pub run: Option<String>,
-    /// Keep showing it until it ends
+    /// Follow the run until it ends
     #[arg(long, short, requires = "run")]
     pub watch: bool,
 }
@@ -175,7 +175,7 @@ fn show_open_runs(runs: &RunStore, context: &Context) -> CommandResult {
         return context.output.document(&object! { schema: "lifeboat.runbook-status/1", runs });
     }
     if open.is_empty() {
-        context.output.note("no run is open; `lifeboat runbook history` lists ended ones");
+        context.output.note("no run is open; `lifeboat runbook history` lists finished runs");
     }
     for (run, read) in &open {
         context.output.text(&text_of(run, &read.state, runs.is_active(run)))?;

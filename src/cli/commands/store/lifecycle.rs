@@ -19,7 +19,7 @@ const INFREQUENT_MIN_DAYS: u16 = 30;
 ///
 /// The rules select only the packs with file contents. The index, the keys, the snapshots and the packs with
 /// directories must stay readable: every command needs them. Nothing is changed in the bucket. Applying a
-/// lifecycle configuration replaces the bucket's present one, so add the rules that it has to these.
+/// lifecycle configuration replaces the bucket's current one, so merge any existing rules with these.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat store lifecycle s3://backups/prod --class DEEP_ARCHIVE --after-days 90 > rules.json":
@@ -45,7 +45,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         None => context.repository(None)?.url,
     };
     let parsed = location::bucket(&url).ok_or_else(|| {
-        Failure::usage("lifecycle rules are for an S3 bucket").hint("name one as s3://BUCKET/PREFIX")
+        Failure::usage("lifecycle rules are for an S3 bucket").hint("specify one as s3://BUCKET/PREFIX")
     })?;
     let options = parsed.map_err(Failure::usage)?;
     if args.class.ends_with("_IA") && args.after_days < INFREQUENT_MIN_DAYS {

@@ -58,13 +58,13 @@ pub(crate) fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
     }
     let policy = json!({ "Version": "2012-10-17", "Statement": statements });
     if maker.is_none() {
-        let why = found.err().map_or("its kind is not known".to_owned(), |error| chain(&error));
+        let why = found.err().map_or("the server type is unknown".to_owned(), |error| chain(&error));
         context.output.warning(&format!(
-            "this is Amazon's form, which the server may refuse or ignore ({why}); see --server"
+            "this policy is in Amazon's format, which the server may refuse or ignore ({why}); see --server"
         ));
     }
     if !is_whole_address {
-        context.output.note("This allows locks of up to 30 days. For longer ones, give the repository's address instead of --bucket.");
+        context.output.note("This allows locks of up to 30 days. For longer locks, pass the repository's address instead of --bucket.");
     }
     print_instructions(&bucket, (&options, user), &policy, context);
     if context.output.json {
@@ -92,7 +92,7 @@ fn options(args: &PolicyArgs, context: &Context) -> Result<(S3Options, bool), Fa
     };
     let parsed = parsed.ok_or_else(|| {
         Failure::usage("a policy is for an S3 bucket")
-            .hint("name one with --bucket, or a URL s3://BUCKET/PREFIX")
+            .hint("specify one with --bucket, or a URL s3://BUCKET/PREFIX")
     })?;
     Ok((parsed.map_err(Failure::usage)?, true))
 }
@@ -102,23 +102,23 @@ fn refuse_without_policies(maker: Option<S3Vendor>) -> Result<(), Failure> {
         None | Some(S3Vendor::Amazon | S3Vendor::Minio | S3Vendor::Ceph) => return Ok(()),
         Some(S3Vendor::Garage) => (
             "Garage",
-            "give the key its rights with `garage bucket allow --read --write`; it can then delete \
-            everything, so let another machine `lifeboat copy` to a place that the hosts cannot reach",
+            "grant the key access with `garage bucket allow --read --write`; it can then delete \
+            everything, so let another machine `lifeboat copy` to a location that the hosts cannot reach",
         ),
         Some(S3Vendor::Backblaze) => {
-            ("Backblaze B2", "make an application key for this bucket alone, and use `lock=compliance`")
+            ("Backblaze B2", "create an application key for this bucket alone, and use `lock=compliance`")
         }
         Some(S3Vendor::Cloudflare) => (
             "Cloudflare R2",
-            "make a token for this bucket alone; it can delete everything, so let another \
-            machine `lifeboat copy` to a place that the hosts cannot reach",
+            "create a token for this bucket alone; it can delete everything, so let another \
+            machine `lifeboat copy` to a location that the hosts cannot reach",
         ),
         Some(S3Vendor::Google) => (
             "Google Cloud Storage",
             "give the service account a role on this bucket alone, and keep soft delete on",
         ),
     };
-    Err(Failure::usage(format!("{name} takes no policy")).hint(instead))
+    Err(Failure::usage(format!("{name} does not support policies")).hint(instead))
 }
 
 /// The statements of the bucket's `present` policy, with `own` replacing those generated earlier for `user`.
@@ -129,7 +129,7 @@ fn merge_policy(
 ) -> Result<Vec<Value>, Failure> {
     if user == owner {
         return Err(Failure::usage(format!("{user} owns the bucket, and can change its policy"))
-            .hint("name another user with --user"));
+            .hint("specify another user with --user"));
     }
     let present: Value = serde_json::from_str(present.as_deref().unwrap_or("{}"))
         .map_err(|error| Failure::of(ErrorKind::Failed, &error).context("the bucket's policy"))?;
@@ -180,12 +180,12 @@ fn print_instructions(
         }
         _ => return,
     };
-    context.output.note(&format!("For {server}'s user {user}. Save it, and run: {commands}"));
+    context.output.note(&format!("For {server}'s user {user}. Save the policy, and run: {commands}"));
     let rest = match bucket.locks {
         Some(_) => {
-            "nor limit the length of a lock; `lifeboat recover` undoes the first, and a quota bounds the cost of the second"
+            "nor limit a lock's duration; `lifeboat recover` undoes overwrites, and a quota limits the cost of long locks"
         }
-        None => "so switch on the bucket's versioning: `lifeboat recover` then undoes it",
+        None => "so enable versioning on the bucket: `lifeboat recover` can then undo overwrites",
     };
     context.output.warning(&format!("no policy on {server} can forbid overwriting an object, {rest}"));
 }

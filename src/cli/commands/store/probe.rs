@@ -70,9 +70,9 @@ pub(crate) fn run(args: &ProbeArgs, context: &Context) -> CommandResult {
 }
 
 fn probe_store(url: &str, context: &Context) -> Result<StoreProbeReport, Failure> {
-    let failed = |error: StoreError| match (Failure::from(&error).context("trying the store"), error) {
+    let failed = |error: StoreError| match (Failure::from(&error).context("testing the store"), error) {
         (failure, StoreError::Denied { .. }) => {
-            failure.hint("a writer's rights are too few for this; `lifeboat setup` tries those")
+            failure.hint("a writer's permissions are not enough for this test; `lifeboat setup` tests a writer's permissions")
         }
         (failure, _) => failure,
     };
@@ -147,7 +147,7 @@ fn show(report: &StoreProbeReport, context: &Context) -> CommandResult {
             ("checksums", features.checksums, "uploads are checked against their checksums"),
             ("batch-deletes", features.batch_deletes, "many objects can be deleted with one request"),
             ("versioning", features.versioning, "deleted and replaced objects are kept as versions"),
-            ("undeletes", features.undeletes, "versions can be listed, read, brought back and destroyed"),
+            ("undeletes", features.undeletes, "versions can be listed, read, restored and destroyed"),
             ("object-lock", features.object_lock, "objects can be locked against deletion"),
         ] {
             let result = match extra {
@@ -164,7 +164,7 @@ fn show(report: &StoreProbeReport, context: &Context) -> CommandResult {
         report.features.as_ref().and_then(|features| features.retention.as_ref()?.leftover.as_ref())
     {
         context.output.note(&format!(
-            "lifeboat: a locked version of {key} (19 bytes) stays until its lock ends, in a minute"
+            "lifeboat: a locked version of {key} (19 bytes) stays until its lock expires, in a minute"
         ));
     }
     let verdict = if report.needs_locks && report.locks() != Some(FeatureSupport::Yes) {
@@ -175,7 +175,7 @@ fn show(report: &StoreProbeReport, context: &Context) -> CommandResult {
         "a repository is safe there"
     } else {
         "a repository is safe there, but concurrent writers can overwrite each other: only one host at a \
-         time may collect garbage or run a runbook"
+         time may prune or run a runbook"
     };
     context.output.text(&format!("{}: {verdict}\n", escape::text(&report.location)))
 }
@@ -210,7 +210,7 @@ fn meaning(property: StoreProperty) -> &'static str {
     match property {
         StoreProperty::ExclusiveCreate => "creating an existing object is refused",
         StoreProperty::ReadAfterWrite => "new objects can be read and listed at once",
-        StoreProperty::Ranges => "ranged reads give exactly the bytes asked for",
+        StoreProperty::Ranges => "ranged reads return exactly the requested bytes",
         StoreProperty::Deletes => "deleted objects disappear at once",
     }
 }

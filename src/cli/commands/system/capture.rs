@@ -37,11 +37,11 @@ pub struct CaptureArgs {
     #[arg(long, requires_all = ["output", "with_secrets"])]
     pub with_luks_headers: bool,
 
-    /// Include password hashes, containers' variables and files that hold secrets
+    /// Include password hashes, container environment variables and files with secrets
     #[arg(long)]
     pub with_secrets: bool,
 
-    /// Time limit for each part, such as 30s (default: two minutes)
+    /// Timeout for each part, such as 30s (default: two minutes)
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
 }
@@ -87,13 +87,13 @@ pub enum SeverityArg {
     Minor,
     /// A service or connection works differently
     Major,
-    /// May not start, or needs other disks
+    /// May not boot, or needs other disks
     Critical,
 }
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct SystemDiffArgs {
-    /// The old state: SNAP, `live`, `live:DIR`, or a file of `system capture`
+    /// The old state: SNAP, `live`, `live:DIR`, or a file from `system capture`
     #[arg(value_name = "OLD", value_parser = OsStringValueParser::new().try_map(parse_state))]
     pub old: SystemStateSource,
 
@@ -108,11 +108,11 @@ pub struct SystemDiffArgs {
     #[arg(long, short, value_name = "NAME", value_enum)]
     pub section: Vec<SystemSection>,
 
-    /// Leave out less severe differences
+    /// Omit less severe differences
     #[arg(long, value_name = "LEVEL", value_enum, default_value = "info")]
     pub severity: SeverityArg,
 
-    /// End with exit status 5 if any listed difference exists
+    /// Exit with status 5 if any listed difference exists
     #[arg(long)]
     pub exit_code: bool,
 

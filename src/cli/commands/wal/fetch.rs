@@ -25,18 +25,18 @@ pub(crate) const FATAL: u8 = 200;
 
 /// Fetch a WAL file: PostgreSQL's restore_command
 ///
-/// For a standby, or a recovery by hand; `lifeboat database restore --at` does not need it. Needs a
+/// For a standby, or a manual recovery; `lifeboat database restore --at` does not need it. Requires a
 /// restorer's key. The next segments are fetched too, into the cache directory.
 ///
-/// Exit status 1 only if the WAL ends before this file. Every other failure has status 200, at which the
-/// server stops, rather than take it for the end of the WAL.
+/// Exits with status 1 only if the WAL ends before this file. Every other failure exits with status 200, which
+/// makes the server stop instead of assuming that the WAL has ended.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat wal fetch %f %p --repo s3://backups/db --identity /var/lib/postgresql/restorer.key":
         "As restore_command.",
 })]
 pub struct Args {
-    /// The file's name, as the server gives it with %f
+    /// The file's name, as passed by the server in %f
     #[arg(value_name = "NAME")]
     pub name: String,
 
@@ -44,7 +44,7 @@ pub struct Args {
     #[arg(value_name = "PATH")]
     pub path: PathBuf,
 
-    /// The cluster's system identifier [default: that of the data directory in which this runs]
+    /// The cluster's system identifier [default: read from the data directory, which is the working directory]
     #[arg(long, value_name = "ID")]
     pub system: Option<u64>,
 
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if WalFile::parse(&args.name).is_none() {
         return Err(Failure::usage(format!("{:?} is not the name of a WAL file", args.name)));
     }
-    let here = |error| Failure::from(error).hint("run this in the data directory, or give --system");
+    let here = |error| Failure::from(error).hint("run this in the data directory, or pass --system");
     let system = args.system.map_or_else(|| system_of(Path::new("")), Ok).map_err(here)?;
     let whose = format!("{system} {:?} {}", absolute("."), context.repository(None)?.url);
     let spool = WalSpool::new(&context.cache_dir()?, &whose);

@@ -14,12 +14,12 @@ use engine::text::table::TextTable;
 use engine::text::{escape, format};
 use serde::Serialize;
 
-/// Show the archived WAL of each cluster: from when to when it can be recovered, and its gaps
+/// Show the archived WAL of each cluster: its recovery window, and any gaps
 ///
-/// Needs a maintainer's key, to find the base backups. Exit status 4 if there is a gap; a segment that is known to
-/// be damaged is one.
+/// Requires a maintainer's key, to find the base backups. Exit status 4 if there is a gap; a segment that is known to
+/// be damaged counts as a gap.
 #[derive(Clone, Debug, clap::Args)]
-#[command(after_help = examples! { "lifeboat wal list": "To which times can I go back?" })]
+#[command(after_help = examples! { "lifeboat wal list": "Show the points in time that can be recovered." })]
 pub struct Args {}
 
 #[derive(Serialize)]
@@ -74,7 +74,7 @@ pub(crate) fn run(_: &Args, context: &Context) -> CommandResult {
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.wal-list/1", logs: &logs })?;
     } else if logs.is_empty() {
-        context.output.note("no server archives its WAL here; `lifeboat man point-in-time` says how");
+        context.output.note("no server archives its WAL here; see `lifeboat man point-in-time`");
     } else {
         context.output.table(&table(&logs))?;
     }
@@ -87,7 +87,7 @@ fn table(logs: &[WalArchiveRow]) -> TextTable {
     let time = |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), format::timestamp);
     for log in logs {
         let name = log.host.as_ref().zip(log.name.as_ref()).map(|(host, name)| format!("{host}/{name}"));
-        let pending = log.pending.iter().map(|name| format!("{name} (may be on its way)"));
+        let pending = log.pending.iter().map(|name| format!("{name} (may still be uploading)"));
         let gaps: Vec<String> = log.gaps.iter().cloned().chain(pending).collect();
         table.row([
             escape::text(name.as_deref().unwrap_or("(no base backup)")).into_owned(),

@@ -20,19 +20,19 @@ use operations::setup::archiver;
 
 /// Store a WAL file: PostgreSQL's archive_command
 ///
-/// Exit status 0 means that the file is durable in the repository. Storing the same file again succeeds; it
-/// takes the place of an object that is known to be damaged. Other contents under a name that is taken fail.
-/// Files that wait behind this one are stored with it, so that their own calls end at once. A writer's key is
-/// enough.
+/// Exit status 0 means that the file is durable in the repository. Storing the same file again succeeds, and
+/// replaces the stored object if that is known to be damaged. Storing different contents under an existing name
+/// fails. Files queued after this one are stored with it, so that their own calls return immediately. A writer's
+/// key is enough.
 ///
-/// `lifeboat wal setup --apply` gives a server this command, with a key that needs no passphrase.
+/// `lifeboat wal setup --apply` configures a server to use this command, with a key that needs no passphrase.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat wal push %p --repo s3://backups/db --identity /var/lib/postgresql/writer.key":
-        "As archive_command, if you write that yourself.",
+        "As archive_command, if you configure it manually.",
 })]
 pub struct Args {
-    /// The file, as the server names it with %p
+    /// The file, as passed by the server in %p
     #[arg(value_name = "PATH", required_unless_present = "check")]
     pub path: Option<PathBuf>,
 
@@ -40,11 +40,11 @@ pub struct Args {
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
 
-    /// Store only this file, and none that wait behind it
+    /// Store only this file, not the files queued after it
     #[arg(long)]
     pub alone: bool,
 
-    /// Give the file up, with exit status 0, if so much WAL waits behind it; that leaves a gap
+    /// Drop the file, with exit status 0, if this much WAL is queued after it; this leaves a gap
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     pub waiting_limit: Option<u64>,
 
@@ -59,7 +59,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let pushed = match &args.path {
         Some(path) if receipts.take(path) => PushStats::default(),
         Some(path) if args.waiting_limit.is_some_and(|limit| backlog::should_drop(path, limit)) => {
-            let what = "is NOT archived, because too much WAL waits; nothing after it can be recovered until the next backup";
+            let what = "is NOT archived, because too much WAL is queued; nothing after it can be recovered until the next backup";
             context.output.warning(&format!("{} {what}", escape::path(path)));
             PushStats::default()
         }

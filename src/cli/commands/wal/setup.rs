@@ -27,19 +27,19 @@ const RELOAD: &str = "SELECT pg_reload_conf();";
 /// How often to check whether the segment has arrived.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Make PostgreSQL archive its WAL into the repository, and prove it with one segment
+/// Make PostgreSQL archive its WAL into the repository, and verify it with one segment
 ///
-/// For each database with `point_in_time` in a job. Without --apply, it prints the settings that the server
-/// lacks. With it, it writes the directory `lifeboat` into the server's data directory (a script, the
-/// repository's address, and a writer's key), and changes the settings. Repeat that after the repository's
+/// Applies to each database that has `point_in_time` in a job. Without --apply, it prints the settings that the
+/// server lacks. With --apply, it creates the directory `lifeboat` in the server's data directory (a script, the
+/// repository's address, and a writer's key), and changes the settings. Run it again after the repository's
 /// address, replicas or access key have changed.
 ///
-/// Once the server archives, this ends a segment and waits until the repository has it. Exit status 0 only
-/// then; 13 if the server still needs --apply or a restart, which Lifeboat leaves to you.
+/// Once archiving is enabled, it forces a segment switch and waits until the repository has the segment. Only then
+/// is the exit status 0. It is 13 if the server still needs --apply or a restart; you must restart it yourself.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat wal setup": "Show what the servers need, or prove that they archive.",
-    "lifeboat wal setup nightly --apply": "Set it, for the databases of the job `nightly`.",
+    "lifeboat wal setup": "Show what the servers need, or verify that they archive.",
+    "lifeboat wal setup nightly --apply": "Apply the settings for the databases of the job `nightly`.",
 })]
 pub struct Args {
     /// Only these jobs or databases
@@ -50,7 +50,7 @@ pub struct Args {
     #[arg(long)]
     pub apply: bool,
 
-    /// Take the place of another program's archive_command
+    /// Replace another program's archive_command
     #[arg(long, requires = "apply")]
     pub replace: bool,
 
@@ -116,7 +116,7 @@ fn set_up<'a>(
     let statements: Vec<String> = archiving.changes().into_iter().map(statement).collect();
     if let Some(other) = archiving.other_archiver().filter(|_| args.apply && !args.replace) {
         return Err(Failure::usage(format!("the server archives with {other:?} already"))
-            .hint("--replace takes its place; `lifeboat man point-in-time` says how to keep both"));
+            .hint("use --replace to replace that command, or see `lifeboat man point-in-time` to keep both"));
     }
     if !archiving.is_standby {
         expect_own_timeline(&source, &archiving, &repository)?;
@@ -168,8 +168,8 @@ fn revert(
     let statements: String =
         settings.iter().filter_map(|(name, value)| Some(statement((name, value.as_deref()?)))).collect();
     match home.revert().and_then(|()| source.sql(&(statements + RELOAD))) {
-        Ok(_) => failure.hint("the server's log says why; it archives as it did before"),
-        Err(error) => failure.hint(format!("the earlier archiving could not be put back: {error}")),
+        Ok(_) => failure.hint("see the server's log for the reason; the server archives as it did before"),
+        Err(error) => failure.hint(format!("the previous archive settings could not be restored: {error}")),
     }
 }
 
@@ -212,7 +212,7 @@ fn verify_archiving(
     }
     let hint = match source.archiving().map_err(failed)?.failing {
         Some(file) => {
-            format!("the server cannot archive {file}, and its log says why; `--apply` renews its files")
+            format!("the server cannot archive {file}, see its log for the reason; `--apply` rewrites the archiving files")
         }
         None => "the server archives elsewhere, or is behind; try --apply, or a longer --wait".to_owned(),
     };
@@ -231,7 +231,7 @@ fn summary(row: &WalSetupRow<'_>, args: &Args) -> String {
     set + &match row.state {
         WalSetupState::NeedsSettings => format!(
             "{name}: the server does not archive its WAL with Lifeboat. It needs\n{statements}and the files \
-             of that command; `lifeboat wal setup --apply` does both\n"
+             that this command uses; `lifeboat wal setup --apply` does both\n"
         ),
         WalSetupState::NeedsRestart => {
             format!("{name}: restart the server, and run `lifeboat wal setup` again\n")

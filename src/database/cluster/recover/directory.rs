@@ -24,7 +24,7 @@ pub(crate) const REPLACED_PREFIX: &str = "replaced-";
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterDirectory {
     pub dir: PathBuf,
-    /// `dir` itself for a delta.
+    /// The staging directory; `dir` itself in a delta restore.
     pub staging: PathBuf,
     /// For a tablespace, which may hold clusters of other versions too: the one entry that is ours.
     pub own_entry: Option<String>,
@@ -61,13 +61,13 @@ pub(crate) fn is_mount_point(dir: &Path) -> bool {
     !dir.is_symlink() && both.is_ok_and(|(own, above)| !own.is_same_mount(&above) || own.dev != above.dev)
 }
 
-/// Makes the private directory `path`, whose parent `owner` may not be allowed to write.
+/// Creates the private directory `path`, whose parent `owner` may not be allowed to write.
 pub(crate) fn make_private(path: &Path, owner: AccountIds) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)?;
     if process::is_root() { lchown(path, Some(owner.uid), Some(owner.gid)) } else { Ok(()) }
 }
 
-/// Makes the missing directories above `path`, so that anybody can pass through them.
+/// Creates the missing parents of `path`, traversable by everyone.
 pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().skip(1).take_while(|above| !exists(above)).collect();
     missing.into_iter().rev().try_for_each(|dir| {
@@ -119,7 +119,7 @@ impl ClusterDirectory {
         entry_names(&self.dir).into_iter().filter(is_ours).collect()
     }
 
-    /// Makes the directory, and gives it to `owner` unless another cluster has something there.
+    /// Creates the directory, and makes `owner` its owner unless it contains another cluster's files.
     pub(crate) fn make(&self, owner: AccountIds) -> Result<(), LoadError> {
         let make = || match self.dir.metadata() {
             Err(_) => create_parents(&self.dir).and_then(|()| make_private(&self.dir, owner)),
@@ -152,11 +152,11 @@ impl ClusterDirectory {
         self.staging == self.dir
     }
 
-    /// Makes the directory in which the old contents are kept.
+    /// Creates the directory in which the old contents are kept.
     pub(crate) fn make_replaced_dir(&self, owner: AccountIds) -> Result<PathBuf, LoadError> {
         let first = |place: fn(&Self, &str) -> PathBuf| {
             let mut numbered = (1..).map(|number: u64| place(self, &format!("{REPLACED_PREFIX}{number}")));
-            // An attempt that was killed may have left an empty one.
+            // An attempt that was killed may have left an empty directory.
             numbered.find(|path| !exists(path) || fs::remove_dir(path).is_ok()).unwrap_or_default()
         };
         let (beside, inside) = (first(Self::beside), first(Self::inside));

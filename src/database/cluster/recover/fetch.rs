@@ -45,7 +45,7 @@ pub(crate) struct StagedBackup {
     pub auto_conf: Vec<u8>,
     /// Its configuration files, by their original paths.
     pub configuration: BTreeMap<PathBuf, Vec<u8>>,
-    /// Where a delta has put the part of the old cluster's WAL that was never archived.
+    /// The directory in which a delta restore saved the old cluster's unarchived WAL.
     pub unarchived_wal: Option<PathBuf>,
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn layout(context: &RecoveryContext<'_>) -> Result<ClusterLayout, Loa
             let data = context.dump.details.get(base::DIRECTORY).map(PathBuf::from).unwrap_or_default();
             Ok(ClusterLayout { data, ..ClusterLayout::default() })
         }
-        Ok(None) => Err(LoadError::new(ErrorKind::Damage, "the base backup does not describe its places")),
+        Ok(None) => Err(LoadError::new(ErrorKind::Damage, "the base backup does not record its directory layout")),
         Err(error) => Err(error),
     }
 }
@@ -111,7 +111,7 @@ pub(crate) fn files(
     let control = ControlFile::of(&fs::read(&path).map_err(cannot("read", &path))?).ok_or_else(|| {
         LoadError::new(
             ErrorKind::Damage,
-            "the control file of the base backup is damaged, or of an unknown version",
+            "the control file of the base backup is damaged, or has an unknown version",
         )
     })?;
     target.layout.version_directory = format!("PG_{}_{}", server.major, control.catalog_version);
@@ -177,11 +177,11 @@ fn unpack(
     with_contents(&context.reading, context.snapshot, &path, |contents| {
         server.unpack(stage, ChildInput::Stream(contents))
     })?;
-    // Every byte was verified as it was read from the repository; this shows that the server has sent all.
+    // Every byte was verified as it was read from the repository; this proves that the server sent everything.
     if server.major >= MANIFEST_SINCE {
         server.verify(stage)?;
     } else if !exists(&stage.join("backup_label")) || entry_names(&stage.join(WAL_DIR)).len() < 2 {
-        return Err(LoadError::failed("the base backup lacks its label or its WAL"));
+        return Err(LoadError::failed("the base backup is missing its backup label or its WAL"));
     }
     let auto = fs::read(stage.join(AUTO_CONF))
         .ok()
@@ -221,7 +221,7 @@ fn restore_all(
         scratch.iter().cloned().chain(inner).chain([format!("/{AUTO_CONF}")]).collect();
     excluded.extend(target.wal.iter().map(|_| format!("/{WAL_DIR}")));
     excluded.extend(replaced::server_logs(target).iter().filter(|_| target.is_delta()).map(literal_pattern));
-    // An interrupted delta still knows its tablespaces by these.
+    // Keep these links, so that an interrupted delta restore can still find its tablespaces.
     excluded.extend(target.tablespaces.keys().map(|oid| format!("/pg_tblspc/{oid}")));
     let has_archiver = target.data.staging.join(archiver::DIRECTORY).join(archiver::KEY_FILE).is_file();
     excluded.extend(
@@ -254,7 +254,7 @@ fn clear_old(target: &TargetCluster<'_>) -> Result<Option<PathBuf>, LoadError> {
         .filter(|_| !log.is_symlink());
     let all: Vec<String> =
         all.filter(|name| matches!(WalFile::parse(name), Some(WalFile::Segment(_)))).collect();
-    // The one that the server was writing follows those that it has finished. The others are empty.
+    // The segment that the server was writing follows the finished segments. Later ones are empty.
     let current = all.iter().rposition(|name| is_done(name) || is_waiting(name)).map_or(0, |last| last + 1);
     let unsaved: Vec<&String> = all.iter().filter(|name| is_waiting(name)).chain(all.get(current)).collect();
     let aside = (target.is_in_place && !unsaved.is_empty())
@@ -281,7 +281,7 @@ fn clear_old(target: &TargetCluster<'_>) -> Result<Option<PathBuf>, LoadError> {
     Ok(aside)
 }
 
-/// The server's own directories below `dir` that are mount points, without those below another.
+/// The server's own directories below `dir` that are mount points, excluding mounts nested in those.
 fn nested_mount_points(dir: &Path) -> Vec<String> {
     let is_own = |name: &String| match name.as_str() {
         WAL_DIR | "pg_tblspc" => false,
@@ -305,7 +305,7 @@ fn restore(
     to: &Path,
     mut excluded: Vec<String>,
 ) -> Result<(), LoadError> {
-    // A restore deletes nothing beyond a mount point, and a table's later visibility map gives wrong answers.
+    // A restore deletes nothing beyond a mount point, and a leftover newer visibility map causes wrong query results.
     for inner in nested_mount_points(to) {
         restore(target, context, &format!("{from}/{inner}"), &to.join(&inner), vec!["/lost+found".into()])?;
         excluded.push(literal_pattern(inner));
@@ -327,7 +327,7 @@ fn restore(
         options = options.for_remote_store(MemoryBudget::current());
     }
     let source = RepositorySource::new(reading.repository)?;
-    // A restore deletes only within the sources, and those of a job that also saves files lie elsewhere.
+    // A restore deletes only within the sources, and a job that also saves files has its sources elsewhere.
     let origin = SnapshotToRestore {
         sources: vec![context.dump.path.clone()],
         missing: Vec::new(),

@@ -1,6 +1,6 @@
 //! The journal of the renames that move a cluster into place.
 //!
-//! `PG_VERSION` leaves first and arrives last, so no server starts on a mixture. If it is missing after a crash, the
+//! `PG_VERSION` is moved out first and in last, so no server starts on a mixture. If it is missing after a crash, the
 //! next recovery plays the journal backwards.
 
 use std::fs;

@@ -51,10 +51,10 @@ impl ReplacedCluster {
         let settings: Vec<String> = self.settings.into_iter().filter(is_lost).map(shown).collect();
         let lists = [
             (
-                "these replication slots are gone; create them again, and set up their standbys and subscribers anew",
+                "these replication slots were not restored; recreate them, and set up their standbys and subscribers again",
                 Vec::from_iter(self.slots),
             ),
-            ("the replaced cluster had these settings, and the recovered one has not", settings),
+            ("the replaced cluster had these settings, but the recovered one does not", settings),
         ];
         lists
             .into_iter()

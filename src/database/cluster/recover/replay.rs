@@ -1,6 +1,6 @@
 //! Replays archived WAL on a restored base backup.
 //!
-//! A server of our own does that, and nobody can connect to it. It needs neither a key nor a network: its
+//! A private server, which accepts no logins, does the replay. It needs neither a key nor a network: its
 //! `restore_command` only tells us which segment it wants next, and we put that into `pg_wal`. Each segment is
 //! inspected first. If it needs other limits than the server has, the server is started again with those.
 //!
@@ -46,7 +46,7 @@ pub(crate) const REPLICATION_ORIGINS: u64 = 4096;
 pub(crate) struct ReplayOutcome {
     /// The limits at its end.
     pub limits: ServerLimits,
-    /// False if the backup's own WAL is left for the first real start to replay.
+    /// False if no replay ran, so the server replays the backup's own WAL at its first real start.
     pub has_run: bool,
     /// True if the WAL created an unlogged table, or made a table unlogged.
     pub has_new_unlogged: bool,
@@ -54,7 +54,7 @@ pub(crate) struct ReplayOutcome {
     pub wal_size_settings: Vec<(&'static str, String)>,
 }
 
-/// The server refuses sizes below two segments; its defaults are for those of 16 MiB.
+/// The server rejects WAL sizes below two segments, and its defaults assume 16 MiB segments.
 fn wal_size_settings(log: &Path) -> Vec<(&'static str, String)> {
     let bytes =
         segments(log).first().and_then(|name| log.join(name).metadata().ok()).map_or(0, |stat| stat.len());
@@ -191,7 +191,7 @@ pub(crate) fn replay(
         first_timeline,
         needs_restart: false,
     };
-    // A server that is started on the backup itself replays all that it has.
+    // A server that is started on the backup itself replays all of the backup's WAL.
     let mut watch =
         ReplayInspector::new(base.start, if archived.is_empty() { Lsn(u64::MAX) } else { replay.stretch.to });
     let is_own = |name: &String| archived.first().is_none_or(|first| name[8..] < first.name[8..]);
@@ -215,12 +215,12 @@ pub(crate) fn replay(
     context.reading.monitor.event(MonitorEvent::Stage("replaying the WAL"));
     let reader = WalReader::open(repository, Some(context.snapshot), context.trusts_removed_keys)?;
     let interrupt = context.reading.interrupt;
-    // The new timeline must get a number that no other has.
+    // The new timeline must get an unused number.
     for history in histories {
         write_temp(owner, &log_dir, &history.name, &reader.read(history)?)?;
         publish(owner, &log_dir, &history.name)?;
     }
-    // A target before a fork may lie in the new timeline's first file. The server then looks for prepared
+    // A target before a fork may be in the new timeline's first file. The server then looks for prepared
     // transactions in the old one's.
     let line =
         archive.iter().flat_map(|log| &log.timelines).find(|line| line.timeline == replay.stretch.timeline);
@@ -298,7 +298,7 @@ impl WalReplayer<'_, '_> {
         Ok(())
     }
 
-    /// Runs the server until it has stopped for another reason than new limits.
+    /// Runs the server, restarting it whenever its limits must change, until it stops for another reason.
     fn serve(
         &mut self,
         server: &mut RecoveryServer<'_>,
@@ -367,7 +367,7 @@ impl WalReplayer<'_, '_> {
         for (name, file) in [("config_file", "conf"), ("hba_file", "hba"), ("ident_file", "conf")] {
             set(name, &format!("{data}/{}", own_file(file)));
         }
-        // With archiving on, and no command for it, the server keeps what the real one has to archive.
+        // With archiving on but no archive command, this server keeps the segments that the real server must archive.
         set("archive_mode", if recovery.purpose == ClusterRole::Successor { "on" } else { "off" });
         set("hot_standby", "off");
         set("wal_recycle", "off");
@@ -393,7 +393,7 @@ impl WalReplayer<'_, '_> {
             || !if is_standby { run.log.contains("shutdown at recovery target") } else { run.was_ready }
         {
             return Err(failed(
-                "the server could not replay the WAL (--set gives it further settings)".into(),
+                "the server could not replay the WAL (use --set to pass it more settings)".into(),
             ));
         }
         if is_standby {
@@ -412,7 +412,7 @@ impl WalReplayer<'_, '_> {
         // PostgreSQL before 12.7 writes its first checkpoint to the old timeline if a transaction is still prepared.
         if !control.is_some_and(|control| has_checkpoint(&self.target.wal_staging(), &control)) {
             let why =
-                "the server has lost its own checkpoint; install the newest minor version of PostgreSQL";
+                "the server's last checkpoint is missing from its WAL; install the newest minor version of PostgreSQL";
             return Err(failed(why.into()));
         }
         if reached == planned || replay.record.is_none() && reached > planned {

@@ -32,7 +32,7 @@ const FIND: &str = script!("server/find.sh");
 /// to this process.
 const SERVE: &str = script!("server/serve.sh");
 
-/// The most lines of a server's log that a message quotes.
+/// Maximum number of server log lines quoted in a message.
 const QUOTED_MAX: usize = 12;
 
 pub(crate) struct RecoveryServer<'a> {
@@ -119,13 +119,13 @@ impl<'a> RecoveryServer<'a> {
                 self.context.dump.details.get("image").map(|image| format!("pull the image {image}, "));
             let (major, image) = (self.major, image.unwrap_or_default());
             let text = format!(
-                "this needs the server of PostgreSQL {major}: {image}install it, or name its directory"
+                "the PostgreSQL {major} server is required: {image}install it, or specify its directory"
             );
             LoadError::failed(text).with_cause(FailureCause::NotInstalled)
         })
     }
 
-    /// `command` in a container of the image, if there is one, that has `dirs` at their own paths.
+    /// Wraps `command` to run in a container of the image, if there is one, with `dirs` mounted at the same paths.
     fn in_image(&self, command: CommandLine, dirs: &[PathBuf]) -> CommandLine {
         let Some(ServerImage { runtime, name }) = &self.image else { return command };
         let fixed =
@@ -150,7 +150,7 @@ impl<'a> RecoveryServer<'a> {
         process::is_root() && self.owner.uid != 0 && !is_plain
     }
 
-    /// The path by which a server gets to `dir`.
+    /// The path by which a server accesses `dir`.
     pub(crate) fn access_path(&self, dir: &Path) -> String {
         if self.image.is_none() && self.needs_dir_fd(dir) {
             DIR_FD_PATH.to_owned()
@@ -159,7 +159,7 @@ impl<'a> RecoveryServer<'a> {
         }
     }
 
-    /// `command` as the owner, on this machine.
+    /// Wraps `command` to run as the owner, on this machine.
     fn as_owner(&self, command: CommandLine, dir: &Path) -> CommandLine {
         // Only `setpriv` gives the account its supplementary groups, such as the one that may read the TLS key.
         let has_groups =
@@ -273,6 +273,6 @@ fn script(text: &str, words: impl IntoIterator<Item = String>) -> CommandLine {
 }
 
 fn no_account(name: &str) -> LoadError {
-    LoadError::usage(format!("there is no account {name:?} on this machine; --run-as names the server's"))
+    LoadError::usage(format!("there is no account {name:?} on this machine; specify the server's account with --run-as"))
         .with_cause(FailureCause::NotInstalled)
 }

@@ -29,7 +29,7 @@ use crate::manifest::layout::{ConfigurationPaths, join_normalized};
 const DEFAULT_ORIGINS: u64 = 10;
 /// A sandbox server has none of the original's settings.
 const SANDBOX_PREPARED_TRANSACTIONS: u32 = 1000;
-/// Preloaded libraries that do nothing by themselves.
+/// Preloaded libraries that start no background work.
 const PASSIVE_LIBRARIES: [&str; 6] =
     ["", "auto_explain", "passwordcheck", "pg_prewarm", "pg_stat_statements", "pgaudit"];
 const MINIMAL_CONFIG_FILES: [&str; 3] =
@@ -38,12 +38,12 @@ const MINIMAL_CONFIG_FILES: [&str; 3] =
 /// The configuration written for a recovered cluster.
 #[derive(Default)]
 pub(crate) struct AppliedConfig {
-    /// Its three main files, if any lies elsewhere than a server looks for it.
+    /// The paths of the three main files, if any is not in its default location.
     pub paths: Option<ConfigurationPaths>,
     /// What was added to `postgresql.auto.conf`.
     pub added: BTreeMap<String, String>,
     pub remarks: Vec<String>,
-    /// Files outside the data directory that differ from those which are there.
+    /// Files outside the data directory that differ from the existing ones.
     differing: Vec<(PathBuf, Vec<u8>)>,
     /// The final `postgresql.auto.conf` of a delta, which lets servers start again.
     final_auto_conf: Option<Vec<u8>>,
@@ -162,13 +162,13 @@ impl AppliedConfig {
             }
         };
         for (name, path) in layout.certificates() {
-            // A container has its own, and one that is there may have been renewed.
+            // A container has its own certificates, and an existing certificate may have been renewed.
             let is_usable = layout.mounts.is_some() && target.is_in_place || path.exists();
             if let Some(contents) = found.files.remove(&path).filter(|_| !is_usable) {
                 write(target.owner, &stage.join(name), &contents)?;
                 self.add(name, name);
                 self.remarks.push(format!(
-                    "{} is not on this machine; the data directory has it as {name}",
+                    "{} is not on this machine; it was restored to the data directory as {name}",
                     escape::path(&path)
                 ));
             }
@@ -207,7 +207,7 @@ impl AppliedConfig {
             let name = path.file_name().unwrap_or_default().display();
             self.remarks.extend(
                 (!text.is_empty())
-                    .then(|| format!("the base backup has no {name}, so the cluster has a minimal one")),
+                    .then(|| format!("the base backup has no {name}, so a minimal one was created")),
             );
         }
         Ok(())
@@ -262,7 +262,7 @@ impl AppliedConfig {
         let raised: Vec<String> = raised.map(|(name, value)| format!("{name} = {value}")).collect();
         if !raised.is_empty() {
             self.remarks.push(format!(
-                "{AUTO_CONF} has what was raised after the base backup: {}",
+                "{AUTO_CONF} now sets the limits that were raised after the base backup: {}",
                 raised.join(", ")
             ));
         }
@@ -270,12 +270,12 @@ impl AppliedConfig {
         if prepared > 0 && purpose != ClusterRole::Standby {
             let count = format::counted(prepared, "transaction was", "transactions were");
             self.remarks.push(format!(
-                "{count} prepared at that moment; pg_prepared_xacts shows what to commit or roll back"
+                "{count} prepared at the recovery point; pg_prepared_xacts shows what to commit or roll back"
             ));
         }
         if replayed.has_new_unlogged {
-            let text = "unlogged tables that the base backup does not name are empty too; \
-                        pg_class has them with relpersistence = 'u'";
+            let text = "unlogged tables that the base backup does not list are empty too; \
+                        find them in pg_class with relpersistence = 'u'";
             self.remarks.push(text.into());
         }
         if purpose == ClusterRole::Copy {
@@ -291,14 +291,14 @@ impl AppliedConfig {
                 .is_none_or(|all| all.split(',').any(|name| !PASSIVE_LIBRARIES.contains(&name.trim())))
             {
                 self.add("max_worker_processes", 0);
-                let text = "extensions such as pg_cron run no jobs, for those may reach the original, and no query runs in parallel; \
-                            ALTER SYSTEM RESET max_worker_processes and a restart let them";
+                let text = "background workers are disabled so that jobs of extensions such as pg_cron cannot reach the original; \
+                            this also disables parallel queries. To enable them, run ALTER SYSTEM RESET max_worker_processes and restart";
                 self.remarks.push(text.into());
             }
             if layout.has_subscriptions || origins > 0 {
                 self.add("max_logical_replication_workers", 0);
-                let text = "subscriptions do not run, or they would take changes away from the original; \
-                            ALTER SYSTEM RESET max_logical_replication_workers lets them";
+                let text = "subscriptions are disabled, because they would consume changes meant for the original; \
+                            to enable them, run ALTER SYSTEM RESET max_logical_replication_workers";
                 self.remarks.push(text.into());
             }
         }
@@ -312,13 +312,13 @@ impl AppliedConfig {
             if let Some(later) = files.map(WalFile::timeline).filter(|timeline| *timeline > followed).max() {
                 self.add("recovery_target_timeline", followed);
                 self.remarks.push(format!(
-                    "the WAL has the timeline {later}, so recovery_target_timeline holds it to {followed}"
+                    "the WAL contains the later timeline {later}, so recovery_target_timeline is set to {followed}"
                 ));
             }
             let primary = primary_conninfo(target, context);
             if !target.recovery.settings.contains_key("primary_conninfo") {
                 self.remarks.push(format!(
-                    "it follows \"{primary}\"; --set primary_conninfo=… names another primary"
+                    "the standby follows \"{primary}\"; use --set primary_conninfo=… for another primary"
                 ));
             }
             self.add("primary_conninfo", primary);
@@ -335,7 +335,7 @@ impl AppliedConfig {
                 Ok(()) => kept.push(aside),
                 Err(error) => self
                     .remarks
-                    .push(format!("{}; it stays as it is, and differs from that of the backup", error.why)),
+                    .push(format!("{}; the file is unchanged, and differs from the backup", error.why)),
             }
         }
         if let Some(auto) = self.final_auto_conf.take() {
@@ -346,7 +346,7 @@ impl AppliedConfig {
     }
 }
 
-/// Writes a file of the configuration with no more than the account's permissions; the old one is copied `aside`.
+/// Writes a file of the configuration with no more than the account's permissions; the old file is copied to `aside`.
 fn write_outside(
     target: &TargetCluster<'_>,
     path: &Path,

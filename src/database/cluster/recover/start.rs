@@ -1,7 +1,7 @@
 //! Finds the command that starts a recovered cluster, and tests its configuration.
 //!
-//! The test is a real start in the final directories, in which nobody can connect and nothing is archived. What this
-//! machine lacks, and the data do not need, is switched off in the command.
+//! The test is a real start in the final directories, with logins and archiving disabled. The command disables optional
+//! features that this machine lacks and the data does not need.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -60,12 +60,13 @@ pub(crate) fn complete(
         let all = options.clone().into_iter().chain(paths.clone()).collect();
         let why = try_start(target, server, all, &mut changes, &mut recovered.remarks);
         recovered.flaw = why.map(|why| {
-            format!("the data are recovered, but the server does not start with its settings:\n{why}")
+            format!("the data was recovered, but the server does not start with its settings:\n{why}")
         });
     }
     if !server.owner.can_access(data) {
         let (account, data) = (server.account.as_deref().unwrap_or("of the server"), escape::path(data));
-        recovered.remarks.push(format!("the account {account} cannot get to {data}: open the way, or move the directory, before you start it"));
+        recovered.remarks.push(format!("the account {account} cannot access {data}: grant access, or move the directory, \
+            before you start the server"));
     }
     let debian =
         config.paths.as_ref().filter(|_| changes.is_empty()).and_then(|paths| debian_command(&paths.main));
@@ -104,7 +105,7 @@ fn try_start(
             return Some(run.log_excerpt());
         };
         remarks.push(format!(
-            "the command below sets {name} to '{value}'; without that the server says {fatal}"
+            "the command below sets {name} to '{value}'; otherwise the server fails with {fatal}"
         ));
         options.insert((*name).into(), (*value).into());
         changes.insert((*name).into(), (*value).into());
@@ -141,7 +142,7 @@ fn free_address(target: &TargetCluster<'_>, added: &ServerOptions) -> ServerOpti
             || has_tcp && TcpListener::bind(("127.0.0.1", port)).is_err()
     };
     let own = setting("port").and_then(|port| port.parse().ok()).unwrap_or(PORT);
-    // Applications must not take a copy for an original that happens to be stopped.
+    // Applications must not mistake a copy for an original that happens to be stopped.
     let is_beside = !target.is_in_place
         && target
             .layout

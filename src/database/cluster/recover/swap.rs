@@ -39,7 +39,7 @@ fn finish_links(target: &mut TargetCluster<'_>) -> Result<(), LoadError> {
             _ => Ok(()),
         }
     };
-    target.owner.run_as(link).map_err(cannot("make the links in", &target.data.staging))
+    target.owner.run_as(link).map_err(cannot("create the links in", &target.data.staging))
 }
 
 /// Returns the directories in which the old cluster is kept.
@@ -79,7 +79,7 @@ pub(crate) fn put_in_place(target: &mut TargetCluster<'_>) -> Result<Vec<PathBuf
     Ok(kept)
 }
 
-/// All moves in order, and the directories that were made for the old cluster.
+/// All moves in order, and the directories that were created for the old cluster.
 fn moves(target: &TargetCluster<'_>) -> Result<(Vec<RenameStep>, Vec<PathBuf>), LoadError> {
     let (data, work) = (&target.data, target.data.staging.join(WORK_DIR));
     let (mut out, mut into, mut kept) = (Vec::new(), Vec::new(), Vec::new());

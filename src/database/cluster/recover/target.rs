@@ -19,7 +19,7 @@ use crate::manifest::layout::{ClusterLayout, TABLESPACES};
 
 pub(crate) const AUTO_CONF: &str = "postgresql.auto.conf";
 pub(crate) const WAL_DIR: &str = "pg_wal";
-/// In `postgresql.auto.conf` of a cluster that is not finished.
+/// Marks the `postgresql.auto.conf` of an unfinished cluster.
 pub(crate) const UNFINISHED_MARKER: &str = "lifeboat-has-not-finished-this-recovery";
 
 /// Where a tablespace goes.
@@ -27,7 +27,7 @@ pub(crate) const UNFINISHED_MARKER: &str = "lifeboat-has-not-finished-this-recov
 pub(crate) struct TablespaceLocation {
     /// Its directory on this machine.
     pub dir: PathBuf,
-    /// What its link in `pg_tblspc` says.
+    /// The target of its symlink in `pg_tblspc`.
     pub link: PathBuf,
 }
 
@@ -43,15 +43,15 @@ pub(crate) struct TargetCluster<'a> {
     pub tablespaces: BTreeMap<u32, TablespaceLocation>,
     /// The tablespace directories outside the data directory, by path.
     pub external: BTreeMap<PathBuf, ClusterDirectory>,
-    /// The links of the cluster that is there, each with the directory that it leads to.
+    /// The existing cluster's symlinks, each with its target directory.
     pub old_links: BTreeMap<PathBuf, PathBuf>,
-    /// Keeps a second recovery out.
+    /// Prevents a concurrent recovery.
     lock: Option<File>,
 }
 
 impl Drop for TargetCluster<'_> {
     fn drop(&mut self) {
-        // What is left is removed by the next attempt. A journal of moves must stay until then.
+        // The next attempt removes any leftovers. A journal of moves must stay until then.
         if self.lock.is_some() && !journal::is_incomplete(&self.data) {
             self.cluster_dirs().for_each(|place| drop(place.clear()));
         }
@@ -115,7 +115,7 @@ impl<'a> TargetCluster<'a> {
         self.recovery.occupant == ExistingClusterPolicy::Overwrite
     }
 
-    /// The data directory first.
+    /// All of the cluster's directories, the data directory first.
     pub(crate) fn cluster_dirs(&self) -> impl Iterator<Item = &ClusterDirectory> {
         [&self.data].into_iter().chain(self.wal.iter().map(|(place, _)| place)).chain(self.external.values())
     }
@@ -166,7 +166,7 @@ impl<'a> TargetCluster<'a> {
             if matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock)) {
                 return Err(LoadError::new(
                     ErrorKind::Busy,
-                    format!("another recovery is at work in {}", shown(dir)),
+                    format!("another recovery is running in {}", shown(dir)),
                 ));
             }
             self.lock = Some(file);

@@ -20,9 +20,9 @@ use crate::cluster::save::{BaseBackupWriter, WalExtent};
 use crate::postgres::session::literal;
 
 const WAL_LABEL: &str = "the archived WAL";
-/// How long the archiver may store nothing at all; longer than a quiet primary keeps a segment.
+/// How long the archiver may make no progress; longer than an idle primary takes to finish a segment.
 const STALL_TIMEOUT: Duration = Duration::from_secs(90);
-/// The server tries this often, and then waits for a minute.
+/// The server tries this many times, and then waits for a minute.
 const FAILURES_MAX: u64 = 3;
 const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
@@ -70,7 +70,7 @@ impl BaseBackupWriter<'_> {
         }
         for what in faults {
             self.sink.report_omission(&format!(
-                "database {}: {what}, so what follows this backup may not be recovered; run `lifeboat wal setup --apply`",
+                "database {}: {what}, so changes after this backup may not be recoverable; run `lifeboat wal setup --apply`",
                 self.source.spec.name
             ));
         }
@@ -106,7 +106,7 @@ impl BaseBackupWriter<'_> {
         }
         let mut read = |name: &str| self.session.read(&Path::new(DIRECTORY).join(name)).map(Zeroizing::new);
         let (Some(key), Some(addresses)) = (read(KEY_FILE), read(ADDRESSES_FILE)) else {
-            return Ok(vec!["the data directory lacks the archiver's files".to_owned()]);
+            return Ok(vec!["the archiver's files are missing from the data directory".to_owned()]);
         };
         // The server treats a missing program as a crash, and does not count it as a failure.
         let script = read("push").map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default();
@@ -115,7 +115,7 @@ impl BaseBackupWriter<'_> {
             && self.session.try_query(&format!("SELECT pg_stat_file({})", literal(program)))?.is_none()
         {
             return Ok(vec![format!(
-                "the server cannot archive, because it does not find the program {program}"
+                "the server cannot archive, because it cannot find the program {program}"
             )]);
         }
         let stores = self.source.spec.stores.iter().filter(|_| is_here);
@@ -141,13 +141,13 @@ impl BaseBackupWriter<'_> {
         Ok(objection.map(|why| format!("the archiver's key {why}")))
     }
 
-    /// Why the end of `extent` does not reach the repository, if it does not. Another command than ours may hand the
-    /// segment on after the server has counted it as archived.
+    /// Waits for the end of `extent` to reach the repository, and returns the reason if it does not. A third-party archive
+    /// command may forward the segment after the server has counted it as archived.
     fn wait_for_wal(&mut self, extent: WalExtent, is_ours: bool) -> Result<Option<String>, ContributeError> {
         let (size_bits, system) = (self.facts.size_bits(), self.system());
         let last = extent.end.segment_before(size_bits);
         let name = segment_name(extent.timeline, last, size_bits);
-        // A standby cannot end a segment, and its primary ends none while it is idle.
+        // A standby cannot switch segments, and an idle primary does not.
         let earlier =
             (1..=extent.timeline).rev().take(2).map(|timeline| segment_name(timeline, last - 1, size_bits));
         let proofs: Vec<String> =
@@ -175,7 +175,7 @@ impl BaseBackupWriter<'_> {
                 return Ok(Some(format!("the server has archived {name}, but not into this repository")));
             }
             if failures >= failures_before + FAILURES_MAX - 1 && since.elapsed() > POLL_INTERVALS.1 * 8 {
-                return Ok(Some(format!("the server cannot archive {name} (its log says why)")));
+                return Ok(Some(format!("the server cannot archive {name} (see the server log)")));
             }
             if since.elapsed() > STALL_TIMEOUT {
                 return Ok(Some(format!("the WAL segment {name} has not reached the repository")));

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use crate::manifest::layout::{ClusterLayout, ConfigurationPaths, Tablespace};
 use crate::postgres::session::PsqlSession;
 
-/// A role that is no superuser is not shown the settings that name files.
+/// The server hides settings that contain file paths from non-superusers.
 const QUERY: &str = "SELECT json_build_object('version', current_setting('server_version'), \
     'major', current_setting('server_version_num')::int / 10000, 'system', system_identifier::text, \
     'catalog_version', catalog_version_no, 'role', quote_ident(rolname), 'is_superuser', rolsuper, \

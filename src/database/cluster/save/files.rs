@@ -1,8 +1,8 @@
 //! A base backup as ordinary files, read between `pg_backup_start` and `pg_backup_stop`.
 //!
-//! Files change and vanish meanwhile, which is harmless: replaying the backup's WAL makes them consistent. What
-//! `pg_basebackup` leaves out is left out. Unlike it, this follows links to the server's own files, and saves what lies
-//! behind them.
+//! Files change and vanish meanwhile, which is harmless: replaying the backup's WAL makes them consistent. The same
+//! files are excluded as by `pg_basebackup`. Unlike that program, this follows symlinks to the server's own files, and
+//! saves their targets.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -31,7 +31,7 @@ use crate::manifest::DumpManifest;
 use crate::manifest::layout::{DATA, EXCLUDED_PREFIX, TABLESPACES, Tablespace, join_normalized};
 use crate::postgres::session::literal;
 
-/// Directories whose contents the server clears or makes anew.
+/// Directories whose contents the server clears or recreates.
 const EXCLUDED_CONTENTS: [&str; 8] = [
     "pg_stat_tmp",
     "pg_replslot",
@@ -54,11 +54,11 @@ const EXCLUDED_FILES: [&str; 10] = [
     ".lifeboat-restore",
     "pg_control",
 ];
-/// Far more than a cluster has; links may lead in a circle.
+/// Far deeper than any real cluster; guards against symlink loops.
 const DEPTH_MAX: usize = 32;
 const CONTROL_MAX_BYTES: u64 = 64 << 10;
 const CONTROL_READS_MAX: usize = 100;
-/// The most damaged files that are named.
+/// Maximum number of damaged files listed in a message.
 const LISTED_MAX: usize = 10;
 
 #[derive(Deserialize)]
@@ -71,7 +71,7 @@ fn failed(error: SysError) -> ContributeError {
     ContributeError(chain(&error))
 }
 
-/// `None` for what has vanished.
+/// Returns `None` if the file has vanished.
 fn unless_vanished<T>(result: Result<T, SysError>) -> Result<Option<T>, ContributeError> {
     match result {
         Err(error) if error.is_not_found() => Ok(None),
@@ -85,7 +85,7 @@ struct ClusterWalk<'w, 'a> {
     start: Lsn,
     /// The metadata of the data directory, whose owner all files get.
     top: Stat,
-    /// The tablespaces' directories, which may lie inside the data directory.
+    /// The tablespaces' directories, which may be inside the data directory.
     tablespaces: Vec<Stat>,
     bytes: u64,
     damaged: Vec<String>,
@@ -163,7 +163,7 @@ impl BaseBackupWriter<'_> {
             let outside = self
                 .layout
                 .to_host_path(&location)
-                .ok_or_else(|| unreadable("lies in no volume of the container"))?;
+                .ok_or_else(|| unreadable("is not in any of the container's volumes"))?;
             match unless_vanished(DirHandle::open_root(&outside.join(&self.layout.version_directory)))? {
                 Some(dir) => opened.push((oid, dir)),
                 // Unless it is being created or dropped, its disk is not mounted.
@@ -187,8 +187,8 @@ impl BaseBackupWriter<'_> {
             if rest.is_empty() { String::new() } else { format!(", and in {} more files", rest.len()) };
         if !first.is_empty() {
             self.sink.report_omission(&format!(
-                "database {}: {DAMAGED}, and are saved as they are; an earlier backup may \
-                 lead past that. Pages have wrong checksums in {}{more}",
+                "database {}: {DAMAGED}, and are saved as they are; recovering from an earlier backup may \
+                 avoid the damage. Pages have wrong checksums in {}{more}",
                 self.source.spec.name,
                 first.join(", ")
             ));
@@ -207,7 +207,7 @@ fn control(data: &Path) -> Result<Vec<u8>, ContributeError> {
         thread::sleep(Duration::from_millis(20));
     }
     Err(ContributeError(format!(
-        "{} is damaged, or of a version of PostgreSQL that is unknown",
+        "{} is damaged, or is from an unknown PostgreSQL version",
         path.display()
     )))
 }
@@ -225,7 +225,7 @@ impl ClusterWalk<'_, '_> {
 
     fn directory(&mut self, dir: &DirHandle, path: &[u8], depth: usize) -> Result<(), ContributeError> {
         if depth > DEPTH_MAX {
-            return Err(ContributeError(format!("links lead in a circle at {}", show_path(&dir.path()))));
+            return Err(ContributeError(format!("symbolic link loop at {}", show_path(&dir.path()))));
         }
         self.empty_directory(path, &dir.stat().map_err(failed)?)?;
         let names = unless_vanished(dir.read_names())?.unwrap_or_default();
@@ -276,8 +276,8 @@ impl ClusterWalk<'_, '_> {
         }
     }
 
-    /// Saves what a link leads to, unless the server could not read that itself: its account must not get at
-    /// root's files by way of a backup.
+    /// Saves the target of a symlink, unless the server could not read it itself: the server's account must not gain
+    /// access to root's files through a backup.
     fn link(
         &mut self,
         dir: &DirHandle,

@@ -1,7 +1,7 @@
 //! Reads a file of a running cluster, and verifies the checksums of its pages.
 //!
-//! A page that the server is writing looks damaged too. So one counts only if it reads the same again, and if the
-//! backup's WAL will not replace it anyway.
+//! A page that the server is writing looks damaged too. So a page counts as damaged only if a second read returns the
+//! same bytes, and the backup's WAL will not replace it anyway.
 
 use std::fs::File;
 use std::io;
@@ -16,13 +16,13 @@ use engine::sys::file::read_append;
 
 use crate::cluster::save::facts::ClusterFacts;
 
-/// Time for a write to end. Only the first damaged pages of a file get it.
+/// Time allowed for a concurrent write to finish. Applies only to the first damaged pages of a file.
 const PAUSE: Duration = Duration::from_millis(100);
 const PAUSES_MAX: usize = 3;
 /// A page LSN more than this far past the start of the backup is garbage.
 const LOG_MAX_BYTES: u64 = 1 << 42;
 
-/// What the name of a file of a table or index says, such as `16384_fsm.2` or `t3_16384`.
+/// The parsed name of a table or index file, such as `16384_fsm.2` or `t3_16384`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RelationFile {
     pub number: u32,
@@ -78,7 +78,7 @@ impl PageVerifier {
         match self.damaged[..] {
             [] => None,
             [block] => Some(format!("block {block}")),
-            [block, ..] => Some(format!("{} blocks from {block} on", self.damaged.len())),
+            [block, ..] => Some(format!("{} blocks, starting at {block}", self.damaged.len())),
         }
     }
 
@@ -118,7 +118,7 @@ impl ContentSource for PageVerifier {
         self.pages.into_iter().for_each(|pages| self.check(read, pages));
         self.at += read.len() as u64;
         if read.len() < wanted {
-            // It was truncated; what it may grow by again would not follow whole pages.
+            // The file was truncated. Stop here, because data appended later would not be page-aligned.
             self.size = self.at;
         }
         Ok(read.len())

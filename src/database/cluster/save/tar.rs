@@ -32,14 +32,14 @@ impl BaseBackupWriter<'_> {
         if !facts.may_replicate {
             let role = &facts.role;
             return Err(ContributeError(format!(
-                "the role {role} lacks the right REPLICATION, which a base backup needs: ALTER ROLE {role} REPLICATION"
+                "the role {role} lacks the REPLICATION attribute, which a base backup needs: ALTER ROLE {role} REPLICATION"
             )));
         }
         if let Some(space) = facts.tablespaces.first() {
             let how = if is_here {
-                "leave out `options`, so that Lifeboat reads the files itself"
+                "remove `options`, so that Lifeboat reads the files itself"
             } else {
-                "run the job on the server's machine, as root or the server's account and with a superuser's role"
+                "run the job on the server's machine, as root or the server's account and with a superuser role"
             };
             return Err(ContributeError(format!(
                 "pg_basebackup cannot stream the tablespace {}; {how}",
@@ -48,8 +48,8 @@ impl BaseBackupWriter<'_> {
         }
         if self.slot.is_none() {
             self.sink.warn(&format!(
-                "database {name}: the server has no replication slot to spare, so this backup fails if a checkpoint \
-                 passes meanwhile; raise max_replication_slots"
+                "database {name}: the server has no free replication slot, so this backup fails if a checkpoint \
+                 occurs while it runs; raise max_replication_slots"
             ));
         }
         into.tool = Some(source.version_of("pg_basebackup")?);

@@ -32,7 +32,7 @@ impl ContentSource for SliceFill<'_> {
     }
 }
 
-/// Stores `bytes` as a file of the data directory whose metadata are `top`.
+/// Stores `bytes` as a file in the data directory; `top` is that directory's metadata.
 pub(crate) fn put_bytes(
     sink: &mut dyn AttachmentSink,
     path: &str,
@@ -64,7 +64,7 @@ impl WalCollector {
         let layout = &writer.layout;
         let inside = layout.log.clone().unwrap_or_else(|| layout.data.join("pg_wal"));
         let directory = layout.to_host_path(&inside).ok_or_else(|| {
-            ContributeError(format!("the log in {} lies in no volume of the container", inside.display()))
+            ContributeError(format!("the WAL directory {} is not in any of the container's volumes", inside.display()))
         })?;
         let next = start.0 >> writer.facts.size_bits();
         Ok(Self { directory, top: top.clone(), next, last_poll: Instant::now(), names: Vec::new(), bytes: 0 })
@@ -78,7 +78,7 @@ impl WalCollector {
         if self.last_poll.elapsed() < POLL_INTERVAL {
             return Ok(());
         }
-        // The end of a standby's backup may lie before what the standby has replayed.
+        // The end of a standby's backup may be before what the standby has replayed.
         let written: Lsn = writer.session.query_json(
             "SELECT to_json(CASE WHEN pg_is_in_recovery() THEN min_recovery_end_lsn \
              ELSE pg_current_wal_flush_lsn() END::text) FROM pg_control_recovery()",
@@ -94,7 +94,7 @@ impl WalCollector {
         Ok(())
     }
 
-    /// Stores the rest, up to `end`, and the histories of timelines. Returns the size of all.
+    /// Stores the remaining segments up to `end`, and the timeline history files. Returns the total size.
     pub(crate) fn finish(
         &mut self,
         writer: &mut BaseBackupWriter<'_>,
@@ -126,7 +126,7 @@ impl WalCollector {
         for number in self.next..end {
             let is_it =
                 |file: &WalFile| matches!(file, WalFile::Segment(place) if place.number(size_bits) == number);
-            // A standby may have followed a new timeline. The name of a recycled file may be that of any.
+            // A standby may have followed a new timeline. A recycled file may be named after any timeline.
             let mut names: Vec<&String> =
                 files.iter().filter(|(_, file)| is_it(file)).map(|(name, _)| name).collect();
             names.sort();
@@ -141,7 +141,7 @@ impl WalCollector {
                     if writer.slot.is_some() { "max_slot_wal_keep_size" } else { "max_replication_slots" };
                 let (position, directory) = (Lsn(number << size_bits), self.directory.display());
                 return Err(ContributeError(format!(
-                    "the WAL from {position} on, which this backup needs, is gone from {directory}; raise {limit}"
+                    "the WAL from {position} on, which this backup needs, is missing from {directory}; raise {limit}"
                 )));
             };
             self.put(writer, name, &segment)?;

@@ -61,7 +61,7 @@ impl LoadPlanner<'_> {
             )
         };
         let is_loaded = name_equals("table_schema", loaded);
-        // In the way are the triggers of a trial, views that have the name of a new table, and the live triggers.
+        // Drop whatever blocks the move: trial triggers, views named like a new table, and the live triggers.
         let exact = "CAST(IF(@@lower_case_table_names > 0, LOWER(table_name), table_name) AS BINARY)";
         let new_tables = format!(
             "SELECT {exact} FROM information_schema.tables WHERE {is_loaded} AND table_type <> 'VIEW'"

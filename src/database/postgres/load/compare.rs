@@ -19,7 +19,7 @@ use crate::postgres::records::POSTGRES_TABLES;
 use crate::postgres::roles::literal;
 use crate::restore::{LoadPlanner, StagingNames};
 
-/// PostgreSQL before this version wrote floating-point numbers in another way than any later one can.
+/// PostgreSQL before this version wrote floating-point numbers in a format that later versions cannot reproduce.
 const EXACT_FLOATS_SINCE: u32 = 12;
 /// The SQLSTATE by which the counts report a difference.
 const COUNT_MISMATCH_SQLSTATE: &str = "LB072";

@@ -25,7 +25,7 @@ use crate::sys::dir::StatEntry;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::{FileKind, Stat};
 
-/// The most small files in one batch, which is otherwise as large as a block.
+/// Maximum number of small files in one batch. A batch is also limited to the size of a block.
 const BATCH_FILES: usize = 256;
 
 /// Files being read, and what is known about their links.
@@ -191,7 +191,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let state = match group.filter(|group| !is_in_group(old.line, *group)) {
             None => EntryState::Reused(old.line),
             Some(group) => {
-                let failed = |source| BackupError::Tree { path: "the catalogue".into(), source };
+                let failed = |source| BackupError::Tree { path: "the files cache".into(), source };
                 let mut entry = decode_entry(old.line, 1).map_err(failed)?;
                 entry.hardlink = Some(group);
                 EntryState::Fresh(Box::new(entry))
@@ -348,7 +348,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.skip_unreadable(slot, error, is_source)
     }
 
-    /// Leaves out an entry that cannot be read.
+    /// Skips an entry that cannot be read.
     fn skip_unreadable(&mut self, slot: SlotId, error: SysError, is_source: bool) -> Result<(), BackupError> {
         let node = self.nodes.get(&slot.0).ok_or(BackupError::Worker)?;
         let path = join(&node.path, &node.slots[slot.1].name);

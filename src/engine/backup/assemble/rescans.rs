@@ -168,7 +168,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let stored = self.files_cache.read(&path);
         let Some((record, left_out)) = stored.as_deref().and_then(decode) else {
             if has_shrunk {
-                let what = "it changed while it was read, and cannot be compared without the catalogue";
+                let what = "it changed while it was read, and cannot be rescanned without the files cache";
                 self.context.tracker.fault(&path, what);
             }
             return None;
@@ -202,7 +202,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let number = self.reopen(&path)?;
         let node = self.nodes.get_mut(&number)?;
         if is_last {
-            let what = "some of its entries kept being renamed, and are missing";
+            let what = "some of its entries kept being renamed and were not backed up";
             node.left_out =
                 OmittedEntries { rules: node.left_out.rules.take(), ..OmittedEntries::everything() };
             node.entry.fault = Some(what.into());
@@ -293,7 +293,7 @@ fn decode(stored: &[u8]) -> Option<(DirRecord<'_>, OmittedEntries)> {
     Some((record, left_out))
 }
 
-/// Removes from `scanned` whatever the tree of `record` has under any name.
+/// Removes from `scanned` the entries that the tree of `record` already contains, under any name.
 fn keep_missing(
     scanned: &mut SourceDir,
     record: &DirRecord<'_>,

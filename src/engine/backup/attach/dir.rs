@@ -75,7 +75,7 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
 
     /// Waits for the last files, and completes `attachment`.
     pub(crate) fn finish(mut self, attachment: &mut Attachment) -> Result<(), BackupError> {
-        // A fatal error is kept, and any other was returned when the file was put.
+        // A fatal error is stored in the sink; any other error was already returned by the `put` call.
         let _ = self.collect(true);
         self.cache.into_iter().for_each(AttachmentCache::finish);
         (attachment.files, attachment.omissions) = (self.files, self.omissions);
@@ -95,19 +95,19 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
         })
     }
 
-    /// The folder that `path` lies in, and its last name, which must be free.
+    /// The parent directory of `path`, and its last component, which must not be in use.
     fn locate<'p>(&mut self, path: &'p [u8], is_directory: bool) -> io::Result<(&mut DirTree, &'p [u8])> {
         let shown = || format!("{}/{}", self.base, escape::text(&String::from_utf8_lossy(path)));
         let invalid = |why: &str| io::Error::new(io::ErrorKind::InvalidInput, format!("{}: {why}", shown()));
         let whole = format!("{}/{}", self.base, String::from_utf8_lossy(path));
         let Some(above) = names_below(&whole).and(names_below(&self.base)) else {
-            return Err(invalid("it cannot be the path of an attached file"));
+            return Err(invalid("invalid path for an attached file"));
         };
         let mut names = path.split(|byte| *byte == b'/');
         let (name, mut folder) = (names.next_back().unwrap_or_default(), &mut *self.top);
         for name in above.into_iter().map(str::as_bytes).chain(names) {
             if folder.files.contains_key(name) {
-                return Err(invalid("a file is in the place of a directory"));
+                return Err(invalid("a parent in this path is a file, not a directory"));
             }
             folder = folder.folders.entry(name.to_owned()).or_default();
         }
@@ -127,7 +127,7 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
         })
     }
 
-    /// Adds the live files that the workers have finished; with `waits`, all.
+    /// Adds the live files that the workers have finished; with `waits`, waits for all of them.
     fn collect(&mut self, waits: bool) -> io::Result<()> {
         if self.fatal.is_some() {
             return Err(io::Error::other("the backup has ended"));
@@ -162,7 +162,7 @@ impl AttachmentSink for AttachmentDir<'_, '_, '_> {
     }
 
     fn put_directory(&mut self, path: &[u8], stat: &Stat) -> io::Result<()> {
-        // A file may have been put there first: the log does not wait for the walk.
+        // The directory may already contain a file, because the WAL is stored independently of the walk.
         let (folder, name) = self.locate(path, true)?;
         folder.folders.entry(name.to_owned()).or_default().stat = Some(Box::new(stat.clone()));
         Ok(())

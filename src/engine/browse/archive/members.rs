@@ -27,7 +27,7 @@ pub(crate) struct MemberFeeder<'a, 'f> {
 }
 
 impl<'a, 'f> MemberFeeder<'a, 'f> {
-    /// Unless the format `has_hard_links`, each name of a file gets the contents.
+    /// If `has_hard_links` is false, the contents are repeated for each hard link.
     pub(crate) fn new(
         context: &'a BrowseContext<'a>,
         feeder: &'a mut ChunkFeeder<'f, ArchiveMember>,

@@ -14,11 +14,11 @@ use crate::browse::archive::members::ArchiveMember;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::sys::error::is_printable;
 
-/// What file systems allow.
+/// The longest name that file systems allow.
 const NAME_MAX_BYTES: usize = 255;
 
-/// `name` as text that no system takes for a path. What is not UTF-8, control characters, backslashes and
-/// the colon of a drive letter are written as `%FF`. If that is longer than `max_bytes`, its middle is left out.
+/// Escapes `name` so that no system treats it as a path. Invalid UTF-8, control characters, backslashes and the
+/// colon of a drive letter are written as `%FF`. A result longer than `max_bytes` is shortened in the middle.
 pub fn portable_name(name: &[u8], max_bytes: usize) -> String {
     let mut text = String::with_capacity(name.len());
     for piece in name.utf8_chunks() {
@@ -52,7 +52,7 @@ fn target_of(entry: &TreeEntry) -> Option<&str> {
 }
 
 pub(super) struct ZipArchiveWriter<'a> {
-    /// Dropped before `writer`, which would then complete an archive that was aborted.
+    /// Must be dropped before `writer`, whose drop would otherwise finalise an aborted archive.
     _closer: GateGuard<'a>,
     writer: ZipWriter<StreamWriter<GatedWriter<'a>>>,
     /// Directories that have another path in the archive.
@@ -61,7 +61,7 @@ pub(super) struct ZipArchiveWriter<'a> {
     taken: HashSet<String>,
 }
 
-/// Passes bytes on while it is open, and drops them afterwards.
+/// Forwards writes while the gate is open, and discards them afterwards.
 struct GatedWriter<'a> {
     out: &'a mut dyn Write,
     is_open: &'a Cell<bool>,

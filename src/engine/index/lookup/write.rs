@@ -24,7 +24,7 @@ pub(crate) enum LookupWriteError {
     Store(#[from] StoreError),
     #[error(transparent)]
     Seal(#[from] CryptoError),
-    #[error("this machine's cache of the index is damaged")]
+    #[error("this machine's index cache is damaged")]
     Cache,
 }
 
@@ -34,7 +34,7 @@ impl From<BrokenSource> for LookupWriteError {
     }
 }
 
-/// Stores a table of all that `index` has from segments. Its head comes last, and makes it visible.
+/// Stores a table of all rows in `index` that come from segments. The head is written last, which publishes the table.
 pub(crate) fn write(index: &Index, client: &Client, recipient: &Recipient) -> Result<(), LookupWriteError> {
     let key_prefix = format!("{}{}", ObjectKind::Lookup.prefix(), hex::encode(&random_bytes::<16>()));
     let mut pages =
@@ -68,7 +68,7 @@ fn write_packs(
     let mut numbers = Vec::with_capacity(run.packs.len());
     for (pack, source) in &run.packs {
         let origin = run.sources.get(*source as usize);
-        // The highest number is that of the padding.
+        // The highest pack number is reserved for padding.
         let origin = origin.filter(|one| segments.contains(&one.name) && *count + 1 < 1 << PACK_BITS);
         numbers.push(origin.map(|_| *count));
         if let Some(origin) = origin {

@@ -84,7 +84,7 @@ fn report_loss(trace: &LossEvidence, findings: &mut FindingCollector) {
         }
         LossEvidence::Protection { id } => {
             let text =
-                format!("the snapshot is not harmed; `lifeboat protect {}` protects it again", id.short());
+                format!("the snapshot is intact; run `lifeboat protect {}` to protect it again", id.short());
             findings.explain(finding, text);
         }
         LossEvidence::Gap { grown, .. } if grown.is_empty() => {
@@ -92,7 +92,7 @@ fn report_loss(trace: &LossEvidence, findings: &mut FindingCollector) {
         }
         LossEvidence::Gap { grown, .. } => {
             let ids: Vec<String> = grown.iter().map(SnapshotId::to_string).collect();
-            let text = "cannot be restored either: lost after the gap had been accepted";
+            let text = "cannot be restored either: lost after this gap was accepted";
             findings.explain(finding, format!("{} {text}", ids.join(", ")));
         }
     }
@@ -104,7 +104,7 @@ fn report_remarks(statuses: &SnapshotStatuses, findings: &mut FindingCollector) 
     if partial > 0 {
         let count = format::counted(partial, "snapshot was", "snapshots were");
         findings.remark(format!(
-            "{count} already incomplete when made, copied or repaired; see `lifeboat snapshots`"
+            "{count} already incomplete when created, copied or repaired; see `lifeboat snapshots`"
         ));
     }
     let readable = statuses.stored().flat_map(|(entry, _)| &entry.snapshot);
@@ -149,7 +149,7 @@ fn report_forks(statuses: &SnapshotStatuses, findings: &mut FindingCollector) {
             Some(_) => ("chain-fork", format!("snapshots {} have the same predecessor", ids.join(", "))),
         };
         let advice = "this happens after a machine was cloned, or its state directory was lost or \
-                      restored; otherwise somebody else is using that host's key";
+                      restored; otherwise someone else is using that host's key";
         let finding =
             findings.warning(code, format!("{}{host}/", ObjectKind::Snapshot.prefix()), what, advice);
         findings.explain(finding, NO_LOSS);
@@ -166,8 +166,8 @@ fn check_uncommitted_sessions(
     let lone = sessions.keys().filter(|id| !committed.contains(id)).count();
     if lone > 0 {
         findings.remark(format!(
-            "{} stored data without a readable snapshot: still running, interrupted (the next backup uses \
-             the data), or removed since",
+            "{} stored data but no readable snapshot: still running, interrupted (the next backup reuses \
+             the data), or the snapshot was removed",
             format::counted(lone as u64, "backup has", "backups have")
         ));
     }

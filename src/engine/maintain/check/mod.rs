@@ -46,7 +46,7 @@ pub enum ReadData {
     #[default]
     None,
     All,
-    /// The packs that were found damaged before, which may have been put back since.
+    /// The packs that were found damaged before, which may have been replaced since.
     Damaged,
     /// The `n`th of `m` parts, counted from 1: after `m` runs, every pack has been read.
     Subset {
@@ -159,7 +159,7 @@ fn check_once(
     let snapshots = match context.repository.identities(ChunkKind::Meta) {
         _ if options.is_shard => None,
         Ok(_) if listing.is_epoch_lost => {
-            findings.not_checked("snapshots and trees", "the record of which ones count is lost");
+            findings.not_checked("snapshots and trees", "the epoch record that lists the valid snapshots is lost");
             None
         }
         Ok(_) => {
@@ -242,7 +242,7 @@ fn check_once(
 fn load_verified_packs(context: &CheckContext<'_>, findings: &mut FindingCollector) -> VerifiedPacks {
     let repository = context.repository.repository();
     VerifiedPacks::load(repository.client(), repository.keyring()).unwrap_or_else(|error| {
-        findings.remark(format!("{error}; every pack counts as never read"));
+        findings.remark(format!("{error}; treating every pack as never read"));
         VerifiedPacks::default()
     })
 }

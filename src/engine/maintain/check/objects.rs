@@ -81,7 +81,7 @@ pub(crate) fn check_objects(
             unknown += 1;
             if unknown <= UNKNOWN_MAX {
                 let what = "this is not a valid name for a repository object";
-                findings.warning("unknown-object", key, what, "it is not used; find out who put it there");
+                findings.warning("unknown-object", key, what, "lifeboat ignores this object; find out who stored it");
             }
         }
     }
@@ -145,7 +145,7 @@ fn is_known(key: &str) -> bool {
 fn check_slot(meta: &ObjectMeta, name: &str, findings: &mut FindingCollector) {
     findings.counts.slots += 1;
     if SlotName::parse(name).is_none() {
-        let advice = "make a new slot for its owner with `lifeboat key add`, then remove this one";
+        let advice = "create a new slot for its owner with `lifeboat key add`, then remove this one";
         findings.warning("slot-name", meta.key.as_str(), "lifeboat does not create such names", advice);
     }
 }
@@ -182,8 +182,8 @@ fn check_session(
             let age_seconds = context.now.seconds.saturating_sub(record.started.seconds);
             if age_seconds > STALE_SECONDS && record.failed.is_none() {
                 findings.remark(format!(
-                    "{key}: host {} began a backup {} days ago that has not ended; if none is running \
-                     there, it was interrupted, and the collector will remove it",
+                    "{key}: host {} started a backup {} days ago that has not finished; if none is running \
+                     there, it was interrupted, and prune will remove this record",
                     record.host,
                     age_seconds / 86_400
                 ));
@@ -298,7 +298,7 @@ pub(crate) fn check_unindexed_packs(
             "pack that snapshots need is",
             "packs that snapshots need are",
         );
-        let what = format!("{count} in no segment of the index");
+        let what = format!("{count} not in the index");
         let reindexed = if may_reindex { reindex(context, &needed)? } else { 0 };
         let remedy = if reindexed == needed.len() { Remedy::None } else { Remedy::Repair };
         let id = findings.damage("pack-unindexed", ObjectKind::Pack.prefix(), what, remedy);
@@ -315,7 +315,7 @@ pub(crate) fn check_unindexed_packs(
     }
     if !unused.is_empty() {
         let count = format::counted(unused.len() as u64, "pack is", "packs are");
-        let what = format!("{count} in no segment of the index");
+        let what = format!("{count} not in the index");
         let id = findings.warning("pack-unindexed", ObjectKind::Pack.prefix(), what, UNINDEXED_ADVICE);
         let text = if used.is_some() { "no snapshot needs them: " } else { "" };
         findings.explain(id, format!("{text}{}", names(&unused)));
@@ -324,4 +324,4 @@ pub(crate) fn check_unindexed_packs(
     Ok(!needed.is_empty())
 }
 
-const UNINDEXED_ADVICE: &str = "interrupted and running backups leave such packs";
+const UNINDEXED_ADVICE: &str = "this is normal while a backup runs or after one was interrupted";

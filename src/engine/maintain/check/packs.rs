@@ -100,7 +100,7 @@ impl CheckProgress {
 /// The subject of the check that reads packs.
 const PACKS: &str = "contents of packs";
 
-const FALSE_INDEX_ADVICE: &str = "readers work around that; if a key was stolen, remove it with `lifeboat key \
+const FALSE_INDEX_ADVICE: &str = "reads work around the wrong entries; if a key was stolen, remove it with `lifeboat key \
     remove`; the next `lifeboat prune` after this check cleans the index";
 
 /// Reads the packs selected by `options` and `verified`; returns the intact ones.
@@ -214,16 +214,16 @@ fn record_result(
         }
         _ if readable == 0 => return,
         _ if read == 0 => {
-            CheckResult::not_checked("the time was up before the first was read; raise --max-time")
+            CheckResult::not_checked("time ran out before the first pack was read; increase --max-time")
         }
         0 => CheckResult::Passed,
-        count => CheckResult::failed(format!("{count} of the {read} that were read are not intact")),
+        count => CheckResult::failed(format!("{count} of the {read} packs read are not intact")),
     };
     findings.record(CheckRecord::required(PACKS, result));
 }
 
-/// Those of `packs` whose header or directory is damaged, as in one that was replaced. Packs that are in cold storage,
-/// or that this key cannot open, are skipped.
+/// The `packs` with a damaged header or directory, such as a pack that was overwritten. Skips packs that are in cold
+/// storage or that this key cannot open.
 fn unopenable_packs(context: &CheckContext<'_>, packs: &[PackRow]) -> Result<BTreeSet<PackName>, CheckError> {
     let repository = context.repository;
     context.monitor.event(MonitorEvent::Total { files: packs.len() as u64, bytes: 0 });

@@ -79,12 +79,12 @@ fn check_host_notes(context: &CheckContext<'_>, findings: &mut FindingCollector)
     let keys = notes::list(repository.client(), None)?;
     match notes::read(repository.client(), repository.keyring(), &keys) {
         Ok(read) => {
-            let advice = "it is passed by, and `lifeboat prune` deletes it; compare `lifeboat host list`";
+            let advice = "the note is ignored, and `lifeboat prune` deletes it; check `lifeboat host list`";
             for (key, what) in read.invalid {
                 findings.warning("host-note-invalid", key.as_str(), what, advice);
             }
         }
-        Err(error) => findings.not_checked_optional("notes on hosts", chain(&error)),
+        Err(error) => findings.not_checked_optional("host notes", chain(&error)),
     }
     Ok(())
 }

@@ -19,10 +19,10 @@ use crate::store::key::ObjectKey;
 use crate::text::format;
 
 const CHECK_SCHEMA: &str = "lifeboat.check/1";
-/// Consequence text for a harmless finding. Says "by this" because other findings may involve losses.
-pub(crate) const NO_LOSS: &str = "nothing is lost by this";
-const SALVAGEABLE: &str = "what snapshots need of it can still be read, and should be stored anew";
-const UNPROVEN: &str = "too few replicas have answered to tell whether anything is lost";
+/// Consequence text for a harmless finding. Covers only this finding: others may involve losses.
+pub(crate) const NO_LOSS: &str = "this causes no data loss";
+const SALVAGEABLE: &str = "the data that snapshots need is still readable, and should be stored again";
+const UNPROVEN: &str = "too few replicas responded to determine whether anything is lost";
 /// Maximum snapshots and paths listed per finding; the rest are only counted.
 const LISTED_MAX: usize = 20;
 /// Maximum lost files listed; the rest are only counted.
@@ -62,7 +62,7 @@ pub struct CheckFinding {
     pub object: String,
     pub what: String,
     pub consequence: Consequence,
-    /// The remedy in words, or what else is worth knowing if there is none.
+    /// The remedy as text, or other advice if there is no remedy.
     pub advice: String,
     pub remedy: Remedy,
     /// True if the object can be reconstructed from parity or a redundant copy.
@@ -227,7 +227,7 @@ impl CheckReport {
         }
     }
 
-    /// What to do first about the findings that nobody has accepted.
+    /// The first remedy to apply for the findings that have not been accepted.
     pub fn remedy(&self) -> Remedy {
         let open = self.findings.iter().filter(|one| one.severity != CheckSeverity::Accepted);
         Remedy::first(open.map(|one| one.remedy.clone()))
@@ -241,12 +241,12 @@ impl CheckReport {
         self.findings.iter().filter(|one| one.severity == CheckSeverity::Damage).all(is_known)
     }
 
-    /// The extent of the damage, such as `1 whole snapshot is lost, 3 files lose contents`.
+    /// The extent of the damage, such as `1 whole snapshot is lost, 3 files have lost data`.
     pub fn describe_losses(&self) -> String {
         let parts = [
             (self.lost_snapshots.len() as u64, "whole snapshot is lost", "whole snapshots are lost"),
             (self.lost_directory_count, "whole directory is lost", "whole directories are lost"),
-            (self.lost_file_count, "file loses contents", "files lose contents"),
+            (self.lost_file_count, "file has lost data", "files have lost data"),
         ];
         let lost = parts.iter().filter(|(count, ..)| *count > 0);
         let lost: Vec<String> = lost.map(|(count, one, many)| format::counted(*count, one, many)).collect();
@@ -256,9 +256,9 @@ impl CheckReport {
         if lost.is_empty()
             && self.findings.iter().any(|one| ["parity-exceeded", "parity-differs"].contains(&one.code))
         {
-            return "what it costs is not known yet".into();
+            return "the extent of the loss is not known yet".into();
         }
-        if lost.is_empty() { "no file loses contents".into() } else { lost.join(", ") }
+        if lost.is_empty() { "no file has lost data".into() } else { lost.join(", ") }
     }
 
     /// The parts that were not checked, each with the reason.
@@ -430,8 +430,8 @@ impl FindingCollector {
         }
     }
 
-    /// Records which `snapshots` are damaged, and ends the acceptance of lost records that are back.
-    /// An acceptance that outlived its loss would cover the next one.
+    /// Records which `snapshots` are damaged, and clears the acceptance for lost records that have reappeared.
+    /// A stale acceptance would hide the next loss.
     pub(crate) fn update_known(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
         known.snapshots =
             snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect();
@@ -544,7 +544,7 @@ impl FindingCollector {
     }
 
     /// Adjusts the findings while `replica` is unreachable: it may have what the others lack, so no remedy discards
-    /// anything until it is back. If `is_unsure`, too few replicas have answered to call anything missing.
+    /// anything until it is back. If `is_unsure`, too few replicas responded to report anything as missing.
     pub(crate) fn allow_for_offline_replica(&mut self, replica: &str, is_unsure: bool) {
         for finding in self.list.iter_mut().filter(|finding| finding.severity == CheckSeverity::Damage) {
             let is_unproven = is_unsure && finding.is_missing_object();

@@ -79,7 +79,7 @@ pub(crate) fn check_segments(
     }
     if !is_cache_valid {
         context.repository.index().rebuild().map_err(|error| CheckError::Read(error.into()))?;
-        findings.remark("this machine's cache of the index was wrong and was rebuilt".into());
+        findings.remark("the local index cache was wrong and was rebuilt".into());
     }
     for links in sessions.values_mut() {
         links.sort_by_key(|link| (link.number, link.name));

@@ -81,7 +81,7 @@ fn is_due(context: &CheckContext<'_>, last: Option<Timestamp>, max_age: Duration
 
 /// The `objects` that `part` asks for. `describe` gives the name and the size in bytes of each.
 ///
-/// A percentage is a minimum, of their number and of their bytes: otherwise it could select nothing, or only small objects.
+/// A percentage is a minimum for both count and bytes: otherwise it could select nothing, or only small objects.
 pub(super) fn select<T>(
     part: ReadData,
     mut objects: Vec<T>,

@@ -93,8 +93,8 @@ fn is_read(options: &CheckOptions, key: &ObjectKey) -> bool {
         && is_selected(options.read_data, &PackName(std::array::from_fn(|at| hash.as_bytes()[at])))
 }
 
-/// The conditions of the objects that are `due`, without their bytes. Those that are not marked as urgent are
-/// skipped once the time is up.
+/// The states of the objects that are `due`, without their contents. Objects not marked as urgent are skipped after
+/// the deadline.
 fn examine_all<'k>(
     context: &CheckContext<'_>,
     options: &CheckOptions,

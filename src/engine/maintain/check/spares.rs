@@ -1,4 +1,4 @@
-//! Reports on the small objects that everything else depends on, and on their spare copies. Otherwise a
+//! Reports on the small objects that everything else depends on, and on their redundant copies. Otherwise a
 //! damaged key slot would go unnoticed until the day its owner needs it.
 
 use crate::base::error_kind::chain;
@@ -58,11 +58,11 @@ pub(crate) fn check_spares(
             1 => String::new(),
             count => format!(", and {} more", format::count(count as u64 - 1)),
         };
-        findings.not_checked_optional("objects and their spare copies", format!("{first}{more}"));
+        findings.not_checked_optional("objects and their redundant copies", format!("{first}{more}"));
     }
     if without_copy > 0 {
         let count = format::counted(without_copy, "object has", "objects have");
-        findings.remark(format!("{count} no spare copy; `lifeboat repair` makes them"));
+        findings.remark(format!("{count} no redundant copy; run `lifeboat repair` to create the copies"));
     }
     Ok(())
 }

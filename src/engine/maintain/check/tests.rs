@@ -324,7 +324,7 @@ fn what_is_said_of_the_losses_agrees_with_the_findings() {
             assert!(report.findings.iter().any(|one| costs(&one)), "{seen}");
             let told = report.findings.iter().filter(|one| one.consequence.text == NO_LOSS);
             assert!(!told.into_iter().any(|one| costs(&one) || one.object == pack.as_str()), "{seen}");
-            assert!(report.describe_losses() != "no file loses contents", "{seen}");
+            assert!(report.describe_losses() != "no file has lost data", "{seen}");
         }
     }
 }

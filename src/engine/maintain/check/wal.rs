@@ -65,7 +65,7 @@ fn report_damaged(log: &WalArchive, gaps: &[(WalGap, bool)], findings: &mut Find
                 "wal-damaged",
                 key,
                 what,
-                "a sound object has this file of the WAL; both leave with the window",
+                "another object has an intact copy of this WAL file; both expire with the recovery window",
             );
             continue;
         }
@@ -73,8 +73,8 @@ fn report_damaged(log: &WalArchive, gaps: &[(WalGap, bool)], findings: &mut Find
         let remedy = if is_current { Remedy::Backup } else { Remedy::accept(key) };
         let finding = findings.damage("wal-damaged", key, what, remedy);
         let repair_hint =
-            format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` mends it");
-        findings.explain(finding, format!("no recovery passes it; {repair_hint}"));
+            format!("if a server still has the file, repair it with `lifeboat wal push DIR/pg_wal/{name}`");
+        findings.explain(finding, format!("recovery cannot continue past this file; {repair_hint}"));
     }
 }
 
@@ -99,7 +99,7 @@ fn check_chain(
             _ => format!("the WAL {}; no recovery passes that", gap.describe()),
         };
         if !gap.is_settled(context.now) {
-            findings.warning("wal-gap", object(&gap.name), what, "they may be on their way: check again");
+            findings.warning("wal-gap", object(&gap.name), what, "the segments may still be uploading; check again later");
         } else if is_passed {
             findings.damage("wal-gap", object(&gap.name), what, Remedy::accept(object(&gap.name)));
         } else {

@@ -1,4 +1,4 @@
-//! Errors that end a collection early. Garbage is cheap and data is not, so anything unreadable ends it.
+//! Errors that abort a prune. Keeping garbage is cheaper than losing data, so anything unreadable aborts it.
 
 use std::error::Error;
 use std::iter;
@@ -23,11 +23,11 @@ use crate::text::format;
 /// A collection that ended early. Nothing that a snapshot needs was deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum CollectError {
-    #[error("{location} has too little room for the new packs")]
+    #[error("{location} does not have enough space for the new packs")]
     InsufficientSpace { location: String },
     #[error(transparent)]
     Key(#[from] KeyError),
-    #[error("garbage cannot be collected")]
+    #[error("cannot prune the repository")]
     Store(#[from] StoreError),
     #[error(transparent)]
     Epoch(#[from] EpochError),
@@ -41,68 +41,68 @@ pub enum CollectError {
     Open(#[from] OpenError),
     #[error(transparent)]
     Snapshots(Box<SnapshotError>),
-    #[error("nothing is collected while snapshot {id} cannot be read: the data it needs is unknown")]
+    #[error("cannot prune while snapshot {id} cannot be read: the data it needs is unknown")]
     Snapshot { id: SnapshotId, remedy: Remedy, source: Box<SnapshotError> },
-    #[error("nothing is collected while {key} cannot be read ({what}): it may undelete a snapshot")]
+    #[error("cannot prune while {key} cannot be read ({what}): it may undelete a snapshot")]
     Decision { key: String, what: String },
-    #[error("nothing is collected while segment {name} of the index cannot be read ({what})")]
+    #[error("cannot prune while index segment {name} cannot be read ({what})")]
     Segment { name: SegmentName, what: String },
     #[error(
-        "nothing is collected while the records of {count} or more snapshots are lost: their data may be \
-         complete"
+        "cannot prune while the records of {count} or more snapshots are lost: their data may still be \
+         intact"
     )]
     Lost { count: usize },
     #[error(
-        "{key} is missing or cut off, and can be mended; until it is written back, only `lifeboat prune \
+        "{key} is missing or truncated, but can be repaired; until it is repaired, only `lifeboat prune \
          --delete-only` deletes anything"
     )]
     NeedsRepair { key: String },
     #[error(
         "there is no snapshot, so nothing is deleted: either no backup has finished yet, or `snapshots/` is \
-         lost and has to be put back from another copy"
+         lost and must be restored from another copy"
     )]
     NoSnapshot,
     #[error(
-        "nothing is deleted: {} signed with a removed key appeared after its removal",
+        "nothing is deleted: {} signed with a removed key appeared after the key was removed",
         format::counted(*.count as u64, "snapshot", "snapshots")
     )]
     Revoked { count: usize },
     /// Something that a snapshot needs cannot be read or found.
-    #[error("nothing is collected while {path} of snapshot {id} is damaged")]
+    #[error("cannot prune while {path} of snapshot {id} is damaged")]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
-    #[error("nothing is collected while {path} of snapshot {id} cannot be read")]
+    #[error("cannot prune while {path} of snapshot {id} cannot be read")]
     Unreadable { id: SnapshotId, path: String, source: Box<ReadError> },
     /// An unreachable replica may have what seems to be lost.
     #[error(
-        "nothing is collected while replica {away} is out of reach: it may have what the others lack; run \
-         this again when it is back, or take it out of the configuration if it is lost for good"
+        "cannot prune while replica {away} is unreachable: it may have data that the others lack; retry \
+         when it is reachable, or remove it from the configuration if it is permanently lost"
     )]
     ReplicaUnreachable { away: String },
-    #[error("nothing was collected, because a replica did not answer in time; run this again")]
+    #[error("cannot prune: a replica timed out; run the command again")]
     ReplicaTimeout,
-    #[error("nothing is collected while too few replicas have {key}")]
+    #[error("cannot prune while too few replicas have {key}")]
     UnderReplicated { key: String },
-    #[error("lifeboat cannot have written {key}: delete it, and find out who can write to the store")]
+    #[error("{key} was not written by lifeboat: delete it, and find out who can write to the store")]
     ForeignObject { key: String },
-    #[error("a segment of the index cannot be written")]
+    #[error("an index segment cannot be written")]
     Merge(#[source] SegmentError),
     /// Contents to be repacked cannot be read.
     #[error("a chunk cannot be repacked")]
     Repack(#[source] ReadError),
     #[error("a pack cannot be compressed")]
     Compress(#[source] CompressError),
-    #[error("a pack cannot be sealed")]
+    #[error("a pack cannot be encrypted")]
     Seal(#[source] CryptoError),
     /// This machine's cache of the index was damaged during the run.
-    #[error("this machine's cache of the index was damaged while it was read; run it again")]
+    #[error("the local index cache was damaged while it was being read; run the command again")]
     Cache,
     /// Another machine collects garbage here, and the store cannot coordinate two.
     #[error(
-        "{machine} collects garbage in this repository, and its store cannot coordinate two machines; run \
-        it there, or take over with `lifeboat prune --take-over` once that machine no longer does it"
+        "{machine} prunes this repository, and the store cannot coordinate two machines; run prune \
+         there, or take over with `lifeboat prune --take-over` once that machine no longer prunes"
     )]
     OtherMachine { machine: String },
-    #[error("an incomplete snapshot replaces one whose data may be back")]
+    #[error("an incomplete snapshot replaces a snapshot whose data may be available again")]
     Replaced,
     #[error("interrupted; the next run continues from here")]
     Interrupted,

@@ -12,7 +12,7 @@ use crate::repo::status::permit::{PruneBlocker, PrunePermit, RevokedPolicy};
 use crate::repo::status::retained::RetainedSet;
 use crate::repo::status::{SnapshotStatus, SnapshotStatuses, compute};
 
-/// The snapshots at one moment, all accounted for.
+/// The snapshots at one point in time, with none unaccounted for.
 pub(super) struct LiveSnapshots {
     pub statuses: SnapshotStatuses,
     pub clearance: PrunePermit,

@@ -20,11 +20,11 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
-/// Both are optional for readers, so a failure, as with the bucket policy of an earlier release, is only a warning.
+/// The table and note are optional for readers, so a failure, as with the bucket policy of an earlier release, is only a warning.
 pub(super) fn renew(repository: &Repository, live: LiveSnapshots) {
     if let Err(error) = try_renew(repository, live) {
         repository.listener().warn(&format!(
-            "the lookup table was not renewed, so a machine without a cache may read the whole index: {}",
+            "the lookup table was not updated, so a machine without a cache may read the whole index: {}",
             chain(&*error)
         ));
     }

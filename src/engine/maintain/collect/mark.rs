@@ -149,7 +149,7 @@ impl MarkResult {
                 return Ok(going.contains(place));
             }
         }
-        // A read may have failed only this once, so no copy may go.
+        // The read failure may be transient, so keep every copy.
         going.iter().for_each(|place| mark_needed(&mut self.needed, place));
         Ok(true)
     }
@@ -262,9 +262,9 @@ fn first_damage(
 /// The inputs of a marking, other than the snapshots and the index.
 #[derive(Debug)]
 pub(crate) struct MarkOptions<'a> {
-    /// These are not chosen if there is another copy.
+    /// Packs that are not chosen if there is another copy.
     pub condemned: &'a HashSet<PackName>,
-    /// These count as deleted.
+    /// Packs that count as deleted.
     pub doomed: &'a HashSet<PackName>,
     /// Keys whose packs never replace those of others.
     pub revoked: HashSet<[u8; 32]>,

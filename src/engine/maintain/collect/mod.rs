@@ -100,7 +100,7 @@ pub fn collect_dry_run(
 
 fn check_preconditions(context: CollectContext<'_>, options: CollectOptions) -> Result<(), CollectError> {
     let role = if options.repack.is_some() { Role::Restorer } else { Role::Maintainer };
-    context.repository.keyring().require_role(role, "collecting garbage")?;
+    context.repository.keyring().require_role(role, "pruning")?;
     // An older key cannot tell what the snapshots made since the last rotation need.
     context.repository.keyring().require_newest_keys()?;
     replicas::require_all(context.repository.client())?;
@@ -168,7 +168,7 @@ struct CollectRun<'a> {
     attested: HashSet<PackName>,
     /// The last listing of snapshots, so that no record is read twice.
     listed: Vec<StoredSnapshot>,
-    /// False while all that this run has seen would look the same if `snapshots/` were lost.
+    /// False until this run has seen evidence that `snapshots/` was not lost.
     knows_snapshots: bool,
     /// Packs that this run has written.
     fresh: HashSet<PackName>,
@@ -266,7 +266,7 @@ impl<'a> CollectRun<'a> {
         earlier: Option<&MarkResult>,
     ) -> Result<(IndexAndPacks, MarkResult), CollectError> {
         let CollectContext { repository, monitor, interrupt, .. } = self.context;
-        monitor.event(MonitorEvent::Stage("finding out what is needed"));
+        monitor.event(MonitorEvent::Stage("finding data in use"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
         let mut survey = repository.clone().load_for_prune(doomed)?;
         let repairable = survey.include_repairable(doomed);
@@ -315,7 +315,7 @@ impl<'a> CollectRun<'a> {
     fn read_pack_list(&self, list: Option<ListName>) -> Result<HashSet<PackName>, CollectError> {
         let Some(list) = list else { return Ok(HashSet::new()) };
         epoch_store::read_packs(self.context.repository.client(), &list).map_err(|error| match error {
-            // Or another collector has continued and removed the list: `collect` checks that.
+            // Another prune may also have continued and removed the list; `collect` checks for that.
             EpochError::Store(error) if error.is_not_found() => {
                 EpochError::Damaged { key: list.key(), what: "it is missing".into() }.into()
             }
@@ -363,8 +363,8 @@ impl<'a> CollectRun<'a> {
         repository.client().join(|| segments::prefetch(repository), write).1
     }
 
-    /// Raises the floor once earlier backups have ended. Safety does not require this wait: a backup that
-    /// began below the floor starts over. But without it, a long first backup would never finish.
+    /// Raises the epoch floor once earlier backups have finished. The wait is not needed for safety, because a backup
+    /// that began below the floor restarts. But without the wait, a long first backup would never finish.
     fn raise_floor(&mut self, newest: &NewestEpoch) -> Result<bool, CollectError> {
         let waiting = sweep::sessions_before(&self.context, &newest.epoch, self.options.session_timeout)?;
         if !waiting.is_empty() {

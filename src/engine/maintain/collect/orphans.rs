@@ -1,6 +1,6 @@
 //! Deletes sidecars whose objects are gone. Killed runs leave them, as do releases that predate sidecars.
 //!
-//! A spare copy may be all that is left of a lost object, so it stays while its snapshot is valid or the index has its
+//! A redundant copy may be all that is left of a lost object, so it stays while its snapshot is valid or the index has its
 //! pack. Sidecars that prove that the end of the WAL was lost stay too.
 
 use std::collections::HashSet;
@@ -26,7 +26,7 @@ pub(crate) fn sweep(repository: &Repository, permit: &PrunePermit) {
     {
         repository
             .listener()
-            .warn(&format!("the parity of deleted objects was not deleted: {}", chain(&error)));
+            .warn(&format!("failed to delete the parity of deleted objects: {}", chain(&error)));
     }
 }
 

@@ -40,7 +40,7 @@ use crate::sys::parallel;
 const FILE: &str = "regroup-tried";
 /// A batch is examined again once 1/N of it is new.
 const NEW_SHARE_DIVISOR: u64 = 4;
-/// The sample is three neighbours of every sixteen packs.
+/// Sample three adjacent packs out of every sixteen.
 const SAMPLE_PACKS: (usize, usize) = (3, 16);
 const TRIAL_BLOCKS: usize = 12;
 /// Packs are rewritten if that saves 1/N of their size.
@@ -65,7 +65,7 @@ pub(super) struct RegroupResult {
     /// Packs whose needed chunks are all in others now.
     pub emptied: HashSet<PackName>,
     pub written: Vec<PackName>,
-    /// Packs that were left out, because they have turned out to be damaged.
+    /// Packs that were skipped because they are damaged.
     pub damaged: Vec<PackName>,
     /// True if packs may have been stored, even ones that were not published.
     pub has_stored: bool,
@@ -282,7 +282,7 @@ impl Regrouper<'_> {
         Ok(members)
     }
 
-    /// Copies `members`, which are all that is needed of `packs`, if a trial shows that it pays.
+    /// Copies `members`, the needed chunks of `packs`, if a trial compression shows enough savings.
     fn rewrite(&mut self, packs: &[CandidatePack], members: Vec<BatchChunk>) -> Result<(), CollectError> {
         let (grouped, others): (Vec<BatchChunk>, Vec<BatchChunk>) =
             members.into_iter().partition(|one| one.cluster.is_some());

@@ -48,9 +48,9 @@ pub struct CollectReport {
     pub damaged: BTreeSet<PackName>,
     /// Wasteful packs whose needed part was rewritten.
     pub packs_repacked: u64,
-    /// Wasteful packs that were left as they are, because the store would go on billing them.
+    /// Wasteful packs that were not repacked, because the store would keep billing for them.
     pub packs_prepaid: u64,
-    /// Packs that were rewritten so that old versions of the same data lie side by side.
+    /// Packs that were rewritten so that old versions of the same data are stored together.
     pub packs_regrouped: u64,
     /// Packs that could not be deleted yet.
     pub packs_left: u64,

@@ -64,12 +64,12 @@ impl CollectRun<'_> {
             if let Err(error) = damage::save(repository, &before, &known, machine, clock.now()) {
                 repository
                     .listener()
-                    .warn(&format!("the damage found cannot be recorded: {}", chain(&error)));
+                    .warn(&format!("cannot record the damage that was found: {}", chain(&error)));
             }
         }
     }
 
-    /// Determines the packs that `live` needs once all that should be rewritten has been.
+    /// Regroups and repacks as needed, then determines the packs that `live` needs.
     pub(super) fn mark_and_rewrite(
         &mut self,
         live: &LiveSnapshots,

@@ -139,7 +139,7 @@ pub(crate) fn decisions(context: &CollectContext<'_>, live: &LiveSnapshots) -> R
         return Ok(());
     }
     let mut obsolete = decisions.obsolete(&live.stored_ids());
-    // An undo stays while any replica may hold a decision that was not read here, and that it would cancel.
+    // Keep an undo record while any replica may have an unread decision that it cancels.
     if let Some(held) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
         let read: HashSet<String> = decisions.all.iter().map(|one| decisions::name_of(&one.name)).collect();
         let knows_all = held.is_some_and(|keys| {
@@ -163,7 +163,7 @@ pub(crate) fn host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
         obsolete => live.clearance.delete(repository.client(), obsolete).map_err(HostsError::Store),
     });
     if let Err(error) = swept {
-        repository.listener().warn(&format!("old notes about hosts were not deleted: {}", chain(&error)));
+        repository.listener().warn(&format!("failed to delete old host notes: {}", chain(&error)));
     }
 }
 

@@ -211,7 +211,7 @@ fn snapshot_statuses(
         let least = least.unwrap_or(common).min(common).min(queried.state(own.as_str(), now));
         let (is_original, until) = least;
         let overwritten =
-            (!is_original).then_some("something that it needs was overwritten: see lifeboat recover");
+            (!is_original).then_some("an object that it needs was overwritten: see lifeboat recover");
         let missing = missing.then_some("it is not in this store");
         let fault = fault.or(missing).or(overwritten).map(str::to_owned);
         statuses.push(SnapshotLockStatus {
@@ -244,7 +244,7 @@ fn record_key(snapshot: &SnapshotRoot) -> Result<ObjectKey, ObjectLockError> {
     object_key(&snapshot.host, &snapshot.id).map_err(ObjectLockError::Store)
 }
 
-/// The store's answer about one object.
+/// The store's response for one object.
 #[derive(Clone, Copy, Debug)]
 enum ObjectLock {
     Locked(ObjectRetention),
@@ -273,7 +273,7 @@ impl ObjectLock {
     }
 }
 
-/// The store's answers about all needed objects.
+/// The store's responses for all needed objects.
 struct QueriedLocks {
     locks: HashMap<String, ObjectLock>,
     /// Objects that every snapshot needs.
@@ -308,7 +308,7 @@ fn query_locks(
     for snapshot in references.snapshots() {
         keys.push(record_key(snapshot)?);
     }
-    context.monitor.event(MonitorEvent::Stage("looking at locks"));
+    context.monitor.event(MonitorEvent::Stage("checking locks"));
     let vault = store.client.store().vault().filter(|_| guard.object_lock != Some(false));
     let query = |key: &ObjectKey| match vault {
         Some(vault) => store.client.block_on(vault.retention(key, None)),

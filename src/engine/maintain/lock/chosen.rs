@@ -21,7 +21,7 @@ pub struct SnapshotFault {
 pub struct ChosenSnapshots {
     /// Readable snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
-    /// Those whose age and required objects are unknown.
+    /// Damaged snapshots, whose age and required objects are unknown.
     pub damaged: Vec<SnapshotFault>,
 }
 

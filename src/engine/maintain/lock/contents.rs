@@ -8,7 +8,7 @@ use crate::maintain::lock::{LockStore, ObjectLockError};
 use crate::store::error::StoreError;
 use crate::store::vault::{ObjectVersion, Vault};
 
-/// The first piece is small, because contents that differ nearly always do so at once.
+/// The first read is small, because differing contents nearly always differ at the start.
 const FIRST_BYTES: u64 = 64 << 10;
 const PIECE_BYTES: u64 = 8 << 20;
 

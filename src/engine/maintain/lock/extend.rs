@@ -24,7 +24,7 @@ pub struct LockRenewal {
 pub struct ObjectFailure {
     pub key: String,
     pub why: String,
-    /// True if the object is not there.
+    /// True if the object does not exist.
     #[serde(skip)]
     pub is_gone: bool,
     /// True if the bucket policy may forbid locks on this kind of object, as that of an earlier release does.
@@ -81,7 +81,7 @@ pub fn plan(
         |key: &ObjectKey| cache.get(key.as_str()).is_some_and(|known| is_enough(known, policy, now));
     let unknown: Vec<ObjectKey> = keys.iter().filter(|key| !is_known(key)).cloned().collect();
     plan.queried = unknown.len() as u64;
-    context.monitor.event(MonitorEvent::Stage("looking at locks"));
+    context.monitor.event(MonitorEvent::Stage("checking locks"));
     let query = |key: &ObjectKey| store.client.block_on(vault.retention(key, None));
     for (key, answer) in unknown.iter().zip(parallel_map(&unknown, context, query)?) {
         let before = match answer {
@@ -134,7 +134,7 @@ pub fn execute(
             Err(error) => done.failures.push(failure(&renewal.key, &error)),
         }
     }
-    // `prune` replaces such records all the time. `versions` finds those that should not have gone.
+    // `prune` routinely replaces such records. `versions` detects those that were wrongly deleted.
     done.failures.retain(|one| {
         !one.is_gone || ObjectKind::of(&one.key).properties().locking != LockCoverage::IfAllowed
     });

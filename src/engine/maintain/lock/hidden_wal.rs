@@ -1,6 +1,6 @@
 //! Finds WAL files that are still needed, but are behind a delete marker.
 //!
-//! No record names these files, so a listing cannot tell that the newest ones are gone. Their versions can.
+//! No record lists these files, so only the object versions can show that the newest ones were deleted.
 
 use std::collections::HashSet;
 

@@ -71,7 +71,7 @@ impl LockStore {
     /// Access to versions and retentions; fails with `Unsupported` if the store has none.
     pub fn vault(&self) -> Result<&dyn Vault, ObjectLockError> {
         let location = self.client.location();
-        let why = "locks and versions need an S3 bucket".into();
+        let why = "locks and versions require an S3 bucket".into();
         self.client.store().vault().ok_or(ObjectLockError::Store(StoreError::Unsupported { location, why }))
     }
 }
@@ -87,7 +87,7 @@ pub enum ObjectLockError {
     /// Trees cannot be read, for a reason other than damage.
     #[error("cannot determine which objects the snapshots need")]
     Read(#[source] ReadError),
-    #[error("interrupted; what was renewed stays renewed")]
+    #[error("interrupted; the locks renewed so far are kept")]
     Interrupted,
 }
 

@@ -85,7 +85,7 @@ fn renew(
     if let Some(own) = own
         && matches!(place.client.block_on(place.vault()?.retention(&own, None)), Ok(None))
     {
-        let why = "the server accepted its lock but did not keep it; see `lifeboat store probe`";
+        let why = "the server accepted the lock but did not keep it; see `lifeboat store probe`";
         failures.push(ObjectFailure::new(own.as_str(), why));
     }
     let _ = cache.save(now);

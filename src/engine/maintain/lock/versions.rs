@@ -107,7 +107,7 @@ impl HiddenObjects {
     pub fn failures(&self, keys: &[ObjectKey]) -> Vec<ObjectFailure> {
         let failure = |key: &str, what: &str| {
             let why = format!(
-                "it was {what}, and the original version's lock is not renewed: bring it back with \
+                "it was {what}, and the original version's lock is not renewed: restore it with \
                  `lifeboat recover`"
             );
             ObjectFailure::new(key, why)
@@ -157,8 +157,8 @@ pub fn vanished(store: &LockStore) -> Result<Option<ObjectFailure>, ObjectLockEr
     };
     let count = by_key(&all).filter(is_one).count();
     let why = format!(
-        "no snapshot is left to keep locked, and {count} were deleted; if that was not intended, bring \
-         them back with `lifeboat recover`"
+        "no snapshot is left to keep locked, and {count} were deleted; if that was not intended, restore \
+         them with `lifeboat recover`"
     );
     Ok((count > 0).then(|| ObjectFailure::new(ObjectKind::Snapshot.prefix(), why)))
 }

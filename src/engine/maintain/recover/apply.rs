@@ -30,13 +30,13 @@ const BUDGET_BYTES: u64 = 512 << 20;
 
 #[derive(Debug, Default)]
 pub struct RecoverStats {
-    /// Objects that came back by the removal of their markers.
+    /// Objects recovered by removing their delete markers.
     pub undeleted: u64,
     pub rewritten: u64,
     pub rewritten_bytes: u64,
     /// Planted objects that are now behind a marker.
     pub hidden: u64,
-    /// The objects that are back.
+    /// The recovered objects.
     pub keys: Vec<ObjectKey>,
     pub failures: Vec<ObjectFailure>,
 }
@@ -73,7 +73,7 @@ impl RecoverPlan {
         let place = &self.history.stores[at];
         self.apply_lock_policy(&place.client)?;
         let (budget, versioned) = (MemoryPool::new(BUDGET_BYTES), DeleteMarkerPermit::of(&place.client));
-        context.monitor.event(MonitorEvent::Stage("bringing back"));
+        context.monitor.event(MonitorEvent::Stage("recovering objects"));
         let mut done = RecoverStats::default();
         for group in by_rank(self.steps(at), |(stack, _)| stack.key()) {
             let work = |(stack, change): &(&VersionStack, ObjectChange)| match (change, &versioned) {
@@ -164,7 +164,7 @@ impl RecoverPlan {
         Ok(Some((valid, first)))
     }
 
-    /// Copies the recovered repository to `target`. What is there already is skipped, so that it can resume.
+    /// Copies the recovered repository to `target`. Skips existing objects, so that a copy can be resumed.
     pub fn copy(&self, target: &Client, context: &LockContext<'_>) -> Result<RecoverCopyStats, RecoverError> {
         let objects = self.history.objects.keys().filter(|key| self.has(key));
         let stacks = objects.filter_map(|key| self.history.valid_stacks(key.as_str()).next());

@@ -115,8 +115,8 @@ pub struct VersionHistory {
 }
 
 impl VersionHistory {
-    /// Lists `places`, of which there is at least one. A store without versions gives what it has now. With
-    /// `until`, all that came later is left out.
+    /// Lists the versions in `places`, which must not be empty. An unversioned store contributes its current objects.
+    /// Versions newer than `until` are omitted.
     pub fn read(places: Vec<LockStore>, until: Option<Timestamp>) -> Result<Self, StoreError> {
         let mut objects: BTreeMap<ObjectKey, Vec<VersionStack>> = BTreeMap::new();
         for (at, place) in places.iter().enumerate() {
@@ -132,7 +132,7 @@ impl VersionHistory {
             }
         }
         let mut history = Self { stores: places, objects };
-        // Nothing would bring back the hidden spare of a pack that was destroyed, so no snapshot may rely on it.
+        // The hidden redundant copy of a destroyed pack would never be undeleted, so no snapshot may rely on it.
         let is_destroyed = |object: ObjectKey| {
             object.kind() == ObjectKind::Pack && history.created(object.as_str()).is_none()
         };
@@ -159,7 +159,7 @@ impl VersionHistory {
         self.valid_stacks(key).map(VersionStack::created).min()
     }
 
-    /// Whether any store shows `key`, if only with other contents.
+    /// Whether any store shows `key`, even with different contents.
     pub fn is_visible(&self, key: &str) -> bool {
         self.valid_stacks(key).any(|stack| !stack.is_hidden())
     }

@@ -58,7 +58,7 @@ pub(super) fn removed_at(history: &VersionHistory, slot: &str) -> Option<Timesta
     history.created(&removal::name_of(slot))
 }
 
-/// A recovery that undoes a removal writes the slot anew, so that the next one can tell.
+/// A recovery that undoes a removal rewrites the slot, so that later recoveries can detect it.
 fn is_removal_undone(history: &VersionHistory, slot: &str, request: &RecoverOptions) -> bool {
     let Some(removed) = removed_at(history, slot) else { return false };
     let is_rewritten = |stack: &VersionStack| {

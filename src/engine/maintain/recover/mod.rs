@@ -1,4 +1,4 @@
-//! Brings a repository back from the versions that its bucket has kept.
+//! Recovers a repository from the object versions in its bucket.
 //!
 //! The time of the attack need not be known. Objects are written once and signed, so each either has a valid version or
 //! was planted. The valid versions form a view that opens like a repository, and the `survey` of that view determines
@@ -31,7 +31,7 @@ use crate::store::error::StoreError;
 
 #[derive(Clone, Debug, Default)]
 pub struct RecoverOptions {
-    /// Snapshots forgotten or deleted before this time stay so. Without it, every snapshot whose data is complete is
+    /// Snapshots forgotten or deleted before this time are not recovered. Without it, every snapshot whose data is complete is
     /// recovered.
     pub as_of: Option<Timestamp>,
     /// Undo the removals of key slots since `as_of`.
@@ -59,9 +59,9 @@ pub enum RecoverError {
     #[error(transparent)]
     Check(#[from] CheckError),
     /// Each with its fingerprint and the last time at which its config was the current one, oldest first.
-    #[error("{location} has held {} different repositories", .found.len())]
+    #[error("{location} has contained {} different repositories", .found.len())]
     Several { location: String, found: Vec<(String, Timestamp)> },
-    #[error("{location} holds another repository, and no version of the config of {pinned} is left")]
+    #[error("{location} contains a different repository, and no version of the config of {pinned} is left")]
     Displaced { location: String, pinned: String },
 }
 

@@ -34,11 +34,11 @@ pub struct RecoverPlan {
     pub history: VersionHistory,
     /// The view with its index; `None` without a key.
     pub(super) indexed: Option<IndexedRepository>,
-    /// The objects that are hidden and come back.
+    /// The hidden objects to undelete.
     to_undelete: BTreeSet<String>,
     /// The slots whose removal is undone.
     pub(super) reinstated_slots: BTreeSet<String>,
-    /// Hidden key slots that stay so.
+    /// Hidden key slots that stay hidden.
     pub left_out: Vec<ObjectKey>,
     pub revival: RevivalPlan,
 }
@@ -87,7 +87,7 @@ impl RecoverPlan {
         Ok(plan)
     }
 
-    /// A segment may describe packs that nothing needs. They come back too, or are condemned if they are gone:
+    /// A segment may describe unneeded packs. These are undeleted too, or condemned if they no longer exist;
     /// otherwise they would count as lost.
     fn complete_index(&mut self) -> Result<(), RecoverError> {
         let Some(indexed) = &self.indexed else { return Ok(()) };
@@ -184,7 +184,7 @@ impl RecoverPlan {
         own.filter_map(|stack| Some((stack, stack.change()?))).filter(|(stack, change)| match change {
             ObjectChange::Deleted => self.to_undelete.contains(stack.key().as_str()),
             ObjectChange::Overwritten => !stack.key().kind().properties().is_temporary,
-            // If its spare copy is valid, `repair` rewrites the object from that.
+            // If its redundant copy is valid, `repair` rewrites the object from that.
             ObjectChange::Planted => !self.has_valid_spare(stack.key()),
             ObjectChange::Added => false,
         })
@@ -195,13 +195,13 @@ impl RecoverPlan {
         spare.is_some_and(|spare| self.has(&spare))
     }
 
-    /// True if the repository is as it should be.
+    /// True if the repository needs no changes.
     pub fn is_empty(&self) -> bool {
         self.revival.is_empty() && (0..self.history.stores.len()).all(|at| self.steps(at).next().is_none())
     }
 }
 
-/// Decides which hidden objects come back.
+/// Decides which hidden objects to undelete.
 struct RecoverFilter<'a> {
     history: &'a VersionHistory,
     needs: &'a ObjectNeeds,
@@ -222,7 +222,7 @@ impl RecoverFilter<'_> {
                 let is_own = slots::owner_of(spare::original_of(key).unwrap_or(key)) == self.own_slot;
                 is_own || is_since_then && (!self.is_legacy || self.request.restores_keys)
             }
-            // With nothing ever collected, nobody had a reason to hide it.
+            // If no prune has ever run, there was no legitimate reason to delete it.
             (_, ObjectNeed::Unknown) => self.own_slot.is_some() || is_since_then || !self.was_pruned(),
             // An attacker's base backup may have shortened the recovery window, so that the WAL only seems to have
             // expired.

@@ -32,13 +32,13 @@ pub struct RevivalPlan {
     /// The snapshots that the recovered repository must list, oldest first.
     pub wanted: Vec<SnapshotId>,
     pub revived: Vec<DroppedSnapshot>,
-    /// Those that would come back, but some of their data is gone.
+    /// Snapshots that cannot be revived because some of their data is missing.
     pub broken: Vec<DroppedSnapshot>,
-    /// True if one of those was protected, and its protection had not run out.
+    /// True if a `broken` snapshot had a protection that had not expired.
     pub has_broken_protected: bool,
-    /// How many complete ones stay forgotten because of `as_of`.
+    /// Number of complete snapshots that stay forgotten because of `as_of`.
     pub earlier: usize,
-    /// The protections to be in force again, with their ends.
+    /// The protections to reinstate, with their expiry times.
     pub protections: BTreeMap<SnapshotId, Option<Timestamp>>,
     pub amendment: EpochAmendment,
 }

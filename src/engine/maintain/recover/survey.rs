@@ -27,7 +27,7 @@ use crate::store::key::ObjectKey;
 pub enum UnopenedReason<E> {
     /// No key was given, or none opens it.
     NoKey(E),
-    /// The key cannot read snapshots, or lacks those of the last rotation.
+    /// The key cannot read snapshots, or lacks the keys from the last rotation.
     InsufficientKey,
     /// The key's slot was removed, and was still there at this time.
     Removed { slot: String, before: Timestamp },
@@ -75,7 +75,7 @@ impl<E> From<RecoverError> for SurveyError<E> {
 pub(super) struct HiddenNeeds {
     pub needs: ObjectNeeds,
     pub kept: RetainedSet,
-    /// The hidden records of void snapshots that stay so.
+    /// The hidden records of void snapshots that stay hidden.
     pub void: BTreeSet<String>,
 }
 
@@ -117,7 +117,7 @@ impl VersionSurvey {
             }
             Err(error) => return Err(error),
         };
-        // The view has the spare copy of a removed slot, which opens it too.
+        // The view has the redundant copy of a removed slot, which opens it too.
         if let Some(removed) = self.removal_of(&repository) {
             return Ok(Err(removed));
         }

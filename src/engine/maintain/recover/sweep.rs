@@ -1,7 +1,7 @@
 //! Destroys versions that were hidden long ago, are no longer locked, and that nothing needs.
 //!
 //! A hidden version may be all that is left of a backup, so this requires the same permit as `prune`, and destroys
-//! nothing while any data that is needed lies hidden. A marker goes last, when nothing below it can reappear.
+//! nothing while any data that is needed is hidden. A marker is removed last, when nothing below it can reappear.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub struct SweepPlan {
     pub bytes: u64,
     /// Versions that are kept: hidden too recently, or needed.
     pub kept: u64,
-    /// Objects whose valid version lies below another: all their versions are kept.
+    /// Objects whose valid version was overwritten: all their versions are kept.
     pub overwritten: Vec<ObjectKey>,
     /// Hidden objects that may be needed: all their versions are kept too.
     pub deleted: Vec<ObjectKey>,
@@ -154,7 +154,7 @@ impl SweepPlan {
         _: &PrunePermit,
         context: &LockContext<'_>,
     ) -> Result<VersionSweepStats, RecoverError> {
-        context.monitor.event(MonitorEvent::Stage("clearing away"));
+        context.monitor.event(MonitorEvent::Stage("deleting old versions"));
         let (mut total, mut failures) = (VersionSweepStats::default(), BTreeMap::new());
         for swept in parallel_map(&self.hidden, context, |hidden| destroy(place, hidden))? {
             total.versions += swept.versions;
@@ -172,7 +172,7 @@ fn destroy(place: &LockStore, hidden: &ExpiredVersions) -> VersionSweepStats {
     let mut swept = VersionSweepStats::default();
     let Some(vault) = place.client.store().vault() else { return swept };
     match place.client.block_on(vault.versions(hidden.key.as_str())) {
-        // Somebody may have brought the object back.
+        // The object may have been undeleted since the plan was made.
         Ok(all) if all.iter().find(|one| one.key == hidden.key).is_some_and(|top| top.id == hidden.top) => {}
         Ok(_) => return swept,
         Err(error) => return VersionSweepStats { failures: vec![failure(&hidden.key, &error)], ..swept },

@@ -50,7 +50,7 @@ fn is_reused(kind: ObjectKind) -> bool {
     }
 }
 
-/// Reads the selected stacks, and marks the first version that `is_good` as valid. A spare copy is verified by the
+/// Reads the selected stacks, and marks the first version that `is_good` as valid. A redundant copy is verified by the
 /// object that it contains.
 pub(super) fn choose(
     history: &mut VersionHistory,

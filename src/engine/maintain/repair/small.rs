@@ -1,4 +1,4 @@
-//! Repairs the small objects from their spare copies. Whatever is overwritten or deleted is quarantined first, except
+//! Repairs the small objects from their redundant copies. Whatever is overwritten or deleted is quarantined first, except
 //! for the remains of a key slot that a signed record says was removed.
 
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use crate::repo::validity::decisions::{DecisionKind, Decisions, decide};
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
-/// Rewrites whichever of an object and its spare copy is damaged or missing.
+/// Rewrites whichever of an object and its redundant copy is damaged or missing.
 pub fn repair_small(
     repository: &Repository,
     report: &mut RepairReport,
@@ -97,7 +97,7 @@ fn repair_one(
     Ok(())
 }
 
-/// Rewrites those of the `damaged` objects and spare copies whose counterpart is intact, and does nothing else. A check
+/// Rewrites those of the `damaged` objects and redundant copies whose counterpart is intact, and does nothing else. A check
 /// must have found them repairable: only a check can distinguish a lost object from a deleted one.
 pub fn repair_pairs(
     repository: &Repository,
@@ -134,8 +134,8 @@ fn drop_decision(
     Ok(forgotten.len() as u64)
 }
 
-/// Brings back the key slot `slot` from its spare copy, with the keys of any rotation that it has missed.
-/// Returns its key; `None` if no such slot is gone.
+/// Restores the key slot `slot` from its redundant copy, with the keys of any rotation that it has missed.
+/// Returns its key; `None` if no such slot is missing.
 pub fn restore_slot(
     repository: &Repository,
     slot: &str,

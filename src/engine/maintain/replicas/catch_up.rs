@@ -1,4 +1,4 @@
-//! Passes on the writes that replicas have missed, at the end of a command that wrote.
+//! Replays the writes that replicas have missed, at the end of a command that wrote.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -49,7 +49,7 @@ pub fn finish_with_disks(repository: &Repository, interrupt: &Interrupt) -> Opti
         if let Err(error) = prune_mirrors(repository, &left_over, interrupt) {
             repository
                 .listener()
-                .warn(&format!("a mirror keeps what was pruned while it was away: {}", chain(&error)));
+                .warn(&format!("a mirror still has data that was pruned while it was offline: {}", chain(&error)));
         }
         // There may be room now for what did not fit.
         sync_disks(client, |_| true, interrupt);
@@ -70,20 +70,20 @@ pub fn before_deleting(client: &Client, interrupt: &Interrupt) {
     for mirror in members.filter(|one| one.is_disk_mirror() && one.store().is_some()) {
         if mirror.lacks_data.load(Ordering::Relaxed) {
             mirror.exclude(
-                "it lacks newer data, so it keeps its older snapshots; run `lifeboat replica sync`".into(),
+                "it is missing newer data, so its older snapshots are kept; run `lifeboat replica sync`".into(),
             );
         }
     }
 }
 
-/// Copies to the mirrors on disks what they lack. Returns false if one still lacks anything.
+/// Copies missing objects to the disk mirrors. Returns false if any mirror is still incomplete.
 pub fn sync_mirrors(client: &Client, interrupt: &Interrupt) -> bool {
     sync_disks(client, |one| !one.is_required(), interrupt);
     let mut members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
     members.all(|one| one.unqueued_missing.load(Ordering::Relaxed) == 0)
 }
 
-/// Copies to the `wanted` disks among the replicas what they lack. Returns what only mirrors have.
+/// Copies missing objects to the `wanted` disk replicas. Returns the keys that only mirrors have.
 fn sync_disks(client: &Client, wanted: fn(&Replica) -> bool, interrupt: &Interrupt) -> BTreeSet<String> {
     let until = Some(Instant::now() + DISK_SYNC_LIMIT);
     let filling = SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, until };
@@ -110,7 +110,7 @@ pub fn clear_mirrors(
 ) -> Result<(), StoreError> {
     let Some(replicas) = client.store().replicas() else { return Ok(()) };
     let garbage = garbage.iter().flat_map(ObjectKey::new);
-    // A snapshot goes before its data, and before the decision that hides it.
+    // Delete a snapshot before its data, and before the decision that hides it.
     let (snapshots, rest): (Vec<ObjectKey>, Vec<ObjectKey>) =
         garbage.partition(|key| key.kind() == ObjectKind::Snapshot);
     for mirror in replicas

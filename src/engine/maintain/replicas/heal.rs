@@ -102,7 +102,7 @@ pub fn compare(
     if interrupt.is_set() { Err(CollectError::Interrupted) } else { Ok(compared.unwrap_or_default()) }
 }
 
-/// The contents of `key` according to each of its intact spare copies.
+/// The contents of `key` according to each of its intact redundant copies.
 fn spares(client: &Client, key: &ObjectKey) -> Vec<Bytes> {
     let mut found = Vec::new();
     if let Some(name) = (spare::SPARE_RULES.spare_of)(key) {
@@ -141,13 +141,13 @@ fn good_copy(
             None if good.iter().all(|body| body == first) => first,
             None => {
                 return Err(HealFailure::Other(
-                    "several copies are valid, but differ, and no majority decides",
+                    "several valid copies differ, and none has a majority",
                 ));
             }
         },
         // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
         None if verdicts.contains(&CopyValidity::Unknown) => {
-            return Err(HealFailure::Other("this key cannot tell which copy is right; use a restorer's"));
+            return Err(HealFailure::Other("this key cannot verify the copies; use a restorer's key"));
         }
         None => return Err(HealFailure::AllDamaged),
     };
@@ -167,7 +167,7 @@ fn replace_copies(
         false
     });
     if !is_kept {
-        return Err("a bad copy cannot be kept aside");
+        return Err("a bad copy cannot be quarantined");
     }
     match client.repair_copies(key, limits::PACK_MAX_BYTES, &|body| body == good) {
         Some(rescued) if rescued.is_everywhere => Ok(()),

@@ -23,7 +23,7 @@ use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::window;
 
 /// The snapshot that shows a mass change is kept too, or the next run would not know of the change.
-const MASS_CHANGE_REASON: &str = "it shows a mass change; stays with the one before it";
+const MASS_CHANGE_REASON: &str = "contains a mass change; kept with the previous snapshot";
 
 /// The snapshots of one group, oldest first.
 #[derive(Clone, Debug, Default)]
@@ -87,8 +87,8 @@ fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<Snapsho
 /// The last snapshot before each recent mass change: it may be the only one that an intruder has not encrypted.
 fn before_mass_changes(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(SnapshotId, &'static str)> {
     const WHY: &str =
-        "the last before a mass change; stays for 30 days and until that is acknowledged, or until --force";
-    const HELD: &str = "the last before some files turned into noise; stays in case more follow";
+        "the last before a mass change; kept for 30 days and until the change is acknowledged, or until --force";
+    const HELD: &str = "the last before some files became high-entropy data; kept in case more follow";
     let recent = mass_change::recent(snapshots, now).into_iter();
     let held = mass_change::to_retain(snapshots).into_iter().map(|before| (before.id, HELD));
     recent

@@ -67,11 +67,11 @@ impl CalendarInterval {
             };
             let added = count.checked_mul(factor).and_then(|count| field.checked_add(count));
             // More than a century is pointless, and could overflow date arithmetic.
-            *field = added.filter(|sum| *sum <= 60_000_000).ok_or("that is beyond the range of dates")?;
+            *field = added.filter(|sum| *sum <= 60_000_000).ok_or("the interval is too long")?;
             rest = &unit[end..];
         }
         if interval.months > 1200 || interval.days > 36_600 {
-            return Err("that is beyond the range of dates".into());
+            return Err("the interval is too long".into());
         }
         Ok(interval)
     }

@@ -20,8 +20,8 @@ const ACTIVE: Duration = Duration::from_secs(14 * 86_400);
 const REPLACED: &str =
     "the last snapshot of another machine with this name; if that machine is gone, forget it by its id";
 const IN_GRACE_PERIOD: &str =
-    "stays for two days: it may be the last snapshot of another machine with this name";
-const CLONE: &str = "it may be of a clone that cannot be told from this machine; forget it by its id";
+    "kept for two days: it may be the last snapshot of another machine with this name";
+const CLONE: &str = "it may be from an indistinguishable clone of this machine; forget it by its id";
 
 /// The snapshots of a group to keep for the sake of other machines, each with the reason.
 pub(super) fn kept_for_other_machines(

@@ -46,7 +46,7 @@ pub struct SidecarRepairOptions<'a> {
     /// Keys of objects or of their sidecars.
     pub damaged: &'a BTreeSet<ObjectKey>,
     pub scope: RepairScope,
-    /// After this, only what is `damaged` is read.
+    /// After this deadline, only the `damaged` objects are read.
     pub until: Option<Instant>,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
@@ -66,7 +66,7 @@ pub struct SidecarRepairReport {
 }
 
 impl SidecarRepairReport {
-    /// Brings the `known` damage up to date. The next check finds out what a lost object costs.
+    /// Brings the `known` damage up to date. The next check finds out what a lost object affects.
     pub fn update(&self, known: &mut KnownDamage, now: Timestamp) {
         for key in &self.repaired {
             known.mended.record_repaired(key.as_str(), now);
@@ -94,7 +94,7 @@ pub fn repair_objects(
     let work = choose(&inspector, request)?;
     let (monitor, report) = (request.monitor, Mutex::new(SidecarRepairReport::default()));
     let bytes_of = |sizes: &SidecarSizes| sizes.object.max(sizes.sidecar).unwrap_or(0);
-    monitor.event(MonitorEvent::Stage("mending and adding parity"));
+    monitor.event(MonitorEvent::Stage("repairing and adding parity"));
     let bytes = work.iter().map(|(.., sizes)| bytes_of(sizes)).fold(0, u64::saturating_add);
     monitor.event(MonitorEvent::Total { files: work.len() as u64, bytes });
     let memory = MemoryPool::new(MEMORY_MAX_BYTES.min(budget::MemoryBudget::current().limit_bytes() / 2));
@@ -182,7 +182,7 @@ fn write_back(inspector: &SidecarInspector<'_>, key: &ObjectKey, object: Bytes) 
         return Ok(());
     }
     match client.put(key, object.clone()) {
-        // A role may create what it may not replace.
+        // A role may be allowed to create an object but not to replace it.
         Err(_) if client.stat(key).is_err_and(|error| error.is_not_found()) => {
             client.create_without_sidecar(key, object)
         }
@@ -211,6 +211,6 @@ fn write_sidecar(inspector: &SidecarInspector<'_>, key: &ObjectKey, object: &[u8
 }
 
 fn read_back_error(inspector: &SidecarInspector<'_>, key: &ObjectKey) -> StoreError {
-    let source = std::io::Error::other("the store gives back other bytes than were written");
+    let source = std::io::Error::other("the data read back from the store differs from what was written");
     StoreError::Io { location: inspector.client().location(), key: key.to_string(), action: "mend", source }
 }

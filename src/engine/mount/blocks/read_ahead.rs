@@ -24,7 +24,7 @@ use crate::sys::process;
 /// The window of a new stream. It grows by `GROWTH` times what is read, up to a third of the cache.
 const INITIAL_WINDOW_BYTES: u64 = 2 << 20;
 const GROWTH: u64 = 3;
-/// Blocks are handed to the fetchers when this much has come together.
+/// Blocks are handed to the fetchers in batches of this size.
 const BATCH_BYTES: u64 = 12 << 20;
 /// The window cost of an entry or chunk, and of a directory, so that every walk terminates.
 const STEP_BYTES: u64 = 256;
@@ -80,7 +80,7 @@ impl ReadAheadCursor {
             self.next_entry = Some((dir.child(index, &entry), 0));
             return Some(DIRECTORY_BYTES);
         }
-        // Of a huge file only the beginning is planned. Whoever reads beyond that begins a new stream.
+        // Only the start of a huge file is planned. Reading beyond it starts a new stream.
         self.next_entry = (!entry.chunks.indirect).then(|| (dir, index.saturating_add(1)));
         (self.ids, self.next_id) = (Arc::new(first_ids(entry, repository)), 0);
         Some(STEP_BYTES)
@@ -213,7 +213,7 @@ impl ReadAheadPlanner {
         cursor.first_end.filter(|end| read <= *end).map_or(limit, |end| limit.min(end + INITIAL_WINDOW_BYTES))
     }
 
-    /// Adds the block of the chunk `id` to `stream` at `position`, and returns its size, unless it is there.
+    /// Adds the block of the chunk `id` to `stream` at `position`, and returns its size, unless it is already planned.
     fn mark(
         &self,
         stream: &Arc<ReadAheadStream>,

@@ -7,18 +7,18 @@ use crate::store::error::StoreError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
-    #[error("restic's repository cannot be read")]
+    #[error("the restic repository cannot be read")]
     Store(#[from] StoreError),
-    #[error("there is no repository of restic at {location}{instead}")]
+    #[error("there is no restic repository at {location}{instead}")]
     NotRestic { location: String, instead: &'static str },
     #[error(
-        "the password does not open restic's repository at {location}; give the right one in RESTIC_PASSWORD, \
+        "wrong password for the restic repository at {location}; set the correct one with RESTIC_PASSWORD, \
          RESTIC_PASSWORD_FILE or RESTIC_PASSWORD_COMMAND"
     )]
     Password { location: String },
-    #[error("restic's repository at {location} is damaged: {what}; `restic check` says more")]
+    #[error("the restic repository at {location} is damaged: {what}; run `restic check` for details")]
     Damaged { location: String, what: String },
-    #[error("restic's repository at {location} has format {version}; only formats 1 and 2 can be imported")]
+    #[error("the restic repository at {location} has format {version}; only formats 1 and 2 can be imported")]
     Format { location: String, version: u32 },
     #[error("{name} is compressed with {program}; run `{program} -dc FILE | lifeboat import tar -`")]
     Compressed { name: String, program: &'static str },
@@ -28,7 +28,7 @@ pub enum ImportError {
     Empty { name: String },
     #[error("cannot open {name}")]
     Open { name: String, source: io::Error },
-    #[error("nothing was imported, because {name} cannot be read to its end")]
+    #[error("nothing was imported, because {name} cannot be read completely")]
     Archive { name: String, source: io::Error },
 }
 

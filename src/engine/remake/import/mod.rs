@@ -1,7 +1,7 @@
-//! Makes snapshots of what other programs have saved: restic's repositories, and tar archives.
+//! Imports the backups of other programs as snapshots: restic repositories and tar archives.
 //!
-//! An imported snapshot has no job, so it never passes for a fresh backup of one. Its record says where it
-//! came from, so nothing is imported twice, by any machine, and retention leaves it alone unless told.
+//! An imported snapshot has no job, so it never counts as a job's recent backup. Its record names its origin, so no
+//! machine imports it twice, and retention skips it by default.
 
 pub mod error;
 mod history;
@@ -41,7 +41,7 @@ pub struct ImportOutcome {
     pub snapshot: Option<SnapshotId>,
     pub stored_bytes: u64,
     pub lost: LostEntries,
-    /// True if something is lost to damage, and not only because a snapshot cannot hold it.
+    /// True if something is lost to damage, and not only because a snapshot cannot represent it.
     #[serde(skip)]
     pub is_damaged: bool,
 }

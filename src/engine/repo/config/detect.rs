@@ -18,7 +18,7 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
-/// How every config of every format begins.
+/// The prefix of every config, in all format versions.
 const CONFIG_MAGIC: &[u8] = b"{\"format\":";
 /// Objects that only another program has: kopia in a bucket and in a directory, and borg 2.
 const FOREIGN_MARKERS: [(&str, ForeignTool); 3] = [
@@ -61,7 +61,7 @@ pub enum StoreContents {
     Empty,
 }
 
-/// Finds out what `store` holds, which is the store of `client` or one of its replicas. Only reads.
+/// Detects the contents of `store`, which is the store of `client` or one of its replicas. Read-only.
 pub fn detect_contents(client: &Client, store: &dyn Store) -> Result<StoreContents, StoreError> {
     let inspector = StoreInspector { client, store };
     let id = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id);

@@ -17,7 +17,7 @@ pub struct DiskLabel {
 /// Random, except that a store without a label has the default.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DiskId(pub [u8; 8]);
-hex_id!(DiskId, 8, "no id of a disk (16 hexadecimal digits)");
+hex_id!(DiskId, 8, "not a disk id (16 hexadecimal digits)");
 
 impl DiskId {
     /// The suffix for this machine's local files about the disk. Empty for a store without a label.

@@ -11,8 +11,8 @@ pub enum ConfigError {
     #[error("there is no repository at {location}; check the address, or create one with `lifeboat init`")]
     NoRepository { location: String },
     #[error(
-        "{location} holds a repository of {program}, which lifeboat can neither use nor share a place with; \
-         nothing was changed; use {program} for it, and give lifeboat a place of its own; `lifeboat man \
+        "{location} contains a repository of {program}, which lifeboat can neither use nor share a location with; \
+         nothing was changed; use {program} for it, and choose another location for lifeboat; `lifeboat man \
          migrating` shows how to import its snapshots"
     )]
     Foreign { location: String, program: ForeignTool },
@@ -22,8 +22,8 @@ pub enum ConfigError {
     Exists { location: String },
     /// There are objects of a repository, but no config.
     #[error(
-        "{location} has no config, but {objects} objects in {folder}: the config is lost, or `lifeboat \
-         init` was interrupted; put it back from another copy of the repository, or write it again with an \
+        "{location} has no config, but has {objects} objects in {folder}: the config is lost, or `lifeboat \
+         init` was interrupted; restore the config from another copy of the repository, or recreate it with an \
          exported key: lifeboat repair --identity FILE"
     )]
     Missing {
@@ -34,7 +34,7 @@ pub enum ConfigError {
     },
     /// The config was deleted, but the bucket still has an old version.
     #[error(
-        "the repository at {location} was deleted at {time}; `lifeboat recover` shows what can be brought back"
+        "the repository at {location} was deleted at {time}; `lifeboat recover` shows what can be recovered"
     )]
     Deleted {
         location: String,
@@ -42,19 +42,19 @@ pub enum ConfigError {
         time: String,
     },
     #[error(
-        "the config of {location} is damaged: {what}; put it back from another copy of the repository, or \
-         write it again with an exported key: lifeboat repair --identity FILE"
+        "the config of {location} is damaged: {what}; restore it from another copy of the repository, or \
+         recreate it with an exported key: lifeboat repair --identity FILE"
     )]
     Damaged { location: String, what: &'static str },
     /// The JSON is not a valid config.
     #[error(
-        "the config of {location} is damaged; put it back from another copy of the repository, or write it \
-         again with an exported key: lifeboat repair --identity FILE"
+        "the config of {location} is damaged; restore it from another copy of the repository, or recreate it \
+         with an exported key: lifeboat repair --identity FILE"
     )]
     Syntax { location: String, source: serde_json::Error },
     /// The repository was created by a later release.
     #[error(
-        "the repository at {location} was made by a newer version of lifeboat: its format is {format}, \
+        "the repository at {location} was created by a newer version of lifeboat: its format is {format}, \
          and this version reads up to {FORMAT_VERSION}; install a newer lifeboat"
     )]
     Newer { location: String, format: u32 },

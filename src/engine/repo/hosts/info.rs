@@ -1,4 +1,4 @@
-//! What the notes and the key slots say of each host.
+//! Information about each host, from its notes and key slots.
 //!
 //! A host whose key was removed raises no alarm, so that needs proof: a signed removal or a revocation. A slot that is
 //! merely missing leaves its host in the host list.
@@ -31,7 +31,7 @@ const SLOTS_FILE: &str = "host-keys";
 #[serde(default)]
 pub struct HostInfo {
     pub host: String,
-    /// When its newest writer's key was made.
+    /// When its newest writer's key was created.
     pub key_since: Option<Timestamp>,
     /// True if its own key was removed, and it has no other.
     pub is_key_removed: bool,
@@ -50,7 +50,7 @@ pub struct HostNotes {
     pub invalid: Vec<ObjectKey>,
     /// The number of notes that are listed but cannot be fetched.
     pub unread: usize,
-    /// All their keys.
+    /// The object keys of all notes.
     pub listed: Vec<ObjectKey>,
 }
 
@@ -109,8 +109,8 @@ pub fn re_sign_directives(
     Ok(adopted)
 }
 
-/// Gives the `snapshots` of each renamed host the name that it has now. Those that were made after the old name
-/// came into use again keep it.
+/// Updates the `snapshots` of each renamed host to its current name. Snapshots created after the old name was reused
+/// keep the old name.
 pub fn follow_renames(
     repository: &Repository,
     snapshots: &mut [Snapshot],
@@ -192,7 +192,7 @@ pub fn copy_notes(
 struct SlotInventory {
     /// With the certificate, if it is a writer's and can be read.
     present: BTreeMap<String, Option<Certificate>>,
-    /// Those with a valid removal record.
+    /// The slots with a valid removal record.
     removed: BTreeSet<String>,
 }
 

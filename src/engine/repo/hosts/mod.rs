@@ -1,7 +1,7 @@
 //! The hosts of a repository, as their notes, their keys and their snapshots show them.
 //!
 //! - `notes`: each host's own reports, and maintainers' directives about it
-//! - `members`: the notes and keys of all hosts
+//! - `info`: the notes and keys of all hosts
 //! - `summary_cache`: a cache of the relevant fields of each snapshot
 //!
 //! [`overview`] reads all three. Whether a host is overdue is decided in a higher layer.
@@ -30,7 +30,7 @@ use crate::store::error::StoreError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum HostsError {
-    #[error("the notes about hosts cannot be read or written")]
+    #[error("the host notes cannot be read or written")]
     Store(#[from] StoreError),
     #[error(transparent)]
     Note(#[from] EvidenceError),
@@ -70,7 +70,7 @@ pub struct HostsOverview {
 
 /// Reads the hosts and their snapshots. Objects that were read before are only listed.
 pub fn overview(repository: &Repository, now: Timestamp) -> Result<HostsOverview, HostsError> {
-    repository.keyring().require_role(Role::Maintainer, "looking at other hosts")?;
+    repository.keyring().require_role(Role::Maintainer, "viewing other hosts")?;
     let (registry, mut summaries) =
         repository.client().join(|| HostRegistry::read(repository), || SummaryCache::load(repository));
     let registry = registry?;

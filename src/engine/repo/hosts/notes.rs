@@ -61,9 +61,9 @@ pub struct JobReport {
     pub scheduled_seconds: Option<u64>,
     /// True if the host itself applies a retention policy to it.
     pub has_retention: bool,
-    /// When the job was found to have left the host's configuration.
+    /// When the job was found to be removed from the host's configuration.
     pub dropped: Option<Timestamp>,
-    /// The last run, unless it went well.
+    /// The last run, unless it had no problems.
     pub trouble: Option<RunProblem>,
 }
 
@@ -139,7 +139,7 @@ pub struct HostNote {
 }
 
 impl JobReport {
-    /// Cuts the texts down to what readers keep.
+    /// Truncates the texts to the length that readers keep.
     pub fn truncated(mut self) -> Self {
         let cut = |text: &mut String| *text = text.chars().take(TEXT_MAX_CHARS).collect();
         cut(&mut self.name);

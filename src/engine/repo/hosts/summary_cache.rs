@@ -35,10 +35,10 @@ const WHOLE_LISTING_SECONDS: i64 = 86_400;
 /// An object's size, and the second at which it was written.
 type ObjectStamp = (u64, i64);
 
-/// What many snapshots of a host have in common.
+/// The fields that many snapshots of a host share.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct CommonFields {
-    /// A record without its tree, its sources, and what a [`CachedSnapshot`] has.
+    /// A record without its tree, its sources, and the fields of a [`CachedSnapshot`].
     record: Snapshot,
     signer: Option<Certificate>,
 }

@@ -37,7 +37,7 @@ pub struct Certificate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// The slot's own recipient, to which later generations of the repository's keys are sealed. Legacy slots have
-    /// none: see `early`.
+    /// none: see `legacy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<Recipient>,
     pub created: Timestamp,
@@ -77,7 +77,7 @@ pub struct SignedCertificate {
 }
 
 thread_local! {
-    /// The certificate that was verified last, and by which key. The records of a host all have the same.
+    /// The last verified certificate, with the key that verified it. All records of a host share one certificate.
     static VERIFIED: RefCell<Option<(PublicKey, SignedCertificate)>> = const { RefCell::new(None) };
 }
 

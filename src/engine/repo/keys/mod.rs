@@ -1,4 +1,4 @@
-//! Who may do what: key slots, the keyring that one opens, certificates, roles, rotation and removal.
+//! Access control: key slots, keyrings, certificates, roles, rotation and removal.
 
 pub(crate) mod author;
 pub mod certificate;

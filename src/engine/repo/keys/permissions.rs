@@ -32,7 +32,7 @@ const COLLECT: GrantRule = (Maintainer, "Collect", "*");
 /// Needed to record that a removed key's signatures are invalid, and to republish verified packs.
 const VOUCH: GrantRule = (Restorer, "Vouch", "*");
 
-/// Who may do what with objects of `kind`.
+/// The grant rules for objects of `kind`.
 fn rules_for(kind: ObjectKind) -> &'static [GrantRule] {
     match kind {
         ObjectKind::Config => &[(Writer, "Read", ""), (Restorer, "AddKeys", "")],

@@ -30,12 +30,12 @@ pub enum RevokeError {
     Snapshots(#[from] SnapshotError),
     /// A prune is running, and the store lacks the exclusive create needed to race with it.
     #[error(
-        "{machine} is collecting garbage, and the store cannot coordinate two machines; run `lifeboat prune` \
+        "{machine} is pruning, and the store cannot coordinate two machines; run `lifeboat prune` \
          there, and try again when it has finished"
     )]
     Busy { machine: String },
     #[error(
-        "this key was removed from the repository, so it cannot make changes; its slot came back with a \
+        "this key was removed from the repository, so it cannot make changes; its slot reappeared from a \
          replica that missed the deletion: remove the slot again with another key"
     )]
     Revoked,

@@ -123,7 +123,7 @@ pub(crate) fn catch_up(
     rekey_slot(client, slot, &certificate_of(client, public, slot)?, &keyring.contents().keys, newest)
 }
 
-/// Stores those of `keys` that the holder of `certificate` may have, sealed to it.
+/// Stores the `keys` that the holder of `certificate` may have, encrypted for that holder.
 fn rekey_slot(
     client: &Client,
     slot: &str,

@@ -86,7 +86,7 @@ pub enum EvidenceError {
     #[error("{key} is not valid evidence: {what}")]
     Damaged { key: String, what: String },
     /// The signer's role does not allow this record.
-    #[error("{key} was signed by {label}, a {have}'s key slot: only a {need} may do that, so it is not used")]
+    #[error("{key} was signed by {label}, a {have} key slot, and is ignored: only a {need} may sign it")]
     Signer { key: String, label: String, have: Role, need: Role },
     #[error("{key} cannot be written: {what}")]
     Encode { key: String, what: String },
@@ -237,7 +237,7 @@ pub(crate) fn verify(keyring: &Keyring, key: &ObjectKey, object: &[u8]) -> Resul
     decode::<serde_json::Value>(keyring, key, object).map(drop)
 }
 
-/// Cuts messages about invalid objects down to a few plus a count: anyone could store thousands.
+/// Reduces the messages about invalid objects to a few plus a count: anyone could store thousands.
 pub fn summarise_ignored(mut ignored: Vec<String>, place: &str) -> Vec<String> {
     if let Some(more) = ignored.len().checked_sub(LISTED_MAX).filter(|more| *more > 1) {
         ignored.truncate(LISTED_MAX);
@@ -262,7 +262,7 @@ fn decode<T: DeserializeOwned>(
         |identities| record::unseal(keyring, SIGN_CONTEXT, object, identities, limits::RECORD_MAX_BYTES);
     let opened = match open(keyring.index_identities()) {
         Err(RecordError::Crypto(CryptoError::NoMatchingKey)) => {
-            open(keyring.meta_identities("reading records of runs and runbooks")?)
+            open(keyring.meta_identities("reading run records and runbooks")?)
         }
         opened => opened,
     };
@@ -270,7 +270,7 @@ fn decode<T: DeserializeOwned>(
     if record.schema != SCHEMA {
         return Err(damaged(format!("its schema is {:?}", record.schema)));
     }
-    // A share that ignores case lists a folder as it was first spelled.
+    // A case-insensitive share lists a folder with the case in which it was created.
     if !record.key.eq_ignore_ascii_case(key.as_str()) {
         return Err(damaged(format!("it was written as {:?} and has another name now", record.key)));
     }

@@ -1,4 +1,4 @@
-//! What objects of several kinds share: signed records, redundant copies, copies on replicas, and deletion.
+//! Code shared by several kinds of object: signed records, redundant copies, copies on replicas, and deletion.
 
 pub mod copies;
 pub(super) mod delete;

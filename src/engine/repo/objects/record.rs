@@ -36,7 +36,7 @@ pub enum RecordError {
     Certificate(#[source] CertificateError),
     #[error("its signature is invalid: it was forged or altered")]
     Signature,
-    #[error("it would have {0} bytes, more than readers accept")]
+    #[error("its size would be {0} bytes, which exceeds the limit for readers")]
     TooLong(usize),
     #[error(transparent)]
     Compress(#[from] CompressError),

@@ -151,7 +151,7 @@ pub(crate) enum SparePairState {
     Damaged(Bytes),
     /// The object is missing; holds the contents from its intact copy.
     Missing(Bytes),
-    /// The copy is damaged, and contradicts the object: only a key can tell whether that is intact.
+    /// The copy is damaged, and contradicts the object: only a key can tell whether the object is intact.
     Disputed(Bytes),
     /// Neither is intact.
     Lost,
@@ -191,7 +191,7 @@ pub(crate) fn compare(client: &Client, key: &ObjectKey) -> Result<SparePairState
     })
 }
 
-/// True if the two have most bytes in common, as far as the shorter one goes.
+/// True if most bytes are equal, over the length of the shorter slice.
 fn resembles(one: &[u8], other: &[u8]) -> bool {
     2 * one.iter().zip(other).filter(|(one, other)| one == other).count() >= one.len().min(other.len())
 }

@@ -204,7 +204,7 @@ impl Repository {
         SegmentReader::new(self.client().clone(), identities, verify)
     }
 
-    /// The index as the segments have it, with packs that may be gone.
+    /// The index built from the segments alone; it may list packs that no longer exist.
     pub(crate) fn open_index(&self) -> Result<Index, OpenError> {
         let (directory, listener) = (self.cache_dir().join("index"), self.listener().clone());
         Ok(Index::open(

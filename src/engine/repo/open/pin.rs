@@ -23,18 +23,19 @@ const FILE_MAX_BYTES: u64 = 4096;
 pub enum PinError {
     /// A different repository has replaced the pinned one.
     #[error(
-        "the repository at {location} has fingerprint {found}, but this machine knows it as {pinned}; \
-         somebody may have put another repository in its place; nothing was read or written"
+        "the repository at {location} has fingerprint {found}, but this machine has pinned {pinned}; \
+         somebody may have replaced it with another repository; nothing was read or written"
     )]
     Other { location: String, found: Fingerprint, pinned: String },
     #[error(
-        "this machine has seen generation {known} of the keys at {location}, and the store now shows {found}: somebody put \
-         an older state back; if that was you, run `lifeboat key trust` with the repository's fingerprint, and rotate again"
+        "this machine has seen generation {known} of the keys at {location}, and the store now shows {found}: somebody \
+         restored an older state; if that was you, run `lifeboat key trust` with the repository's fingerprint, and rotate \
+         the keys again"
     )]
     OlderKeys { location: String, known: u32, found: u32 },
-    #[error("{} should hold the fingerprint of the repository at {location}, but does not", .path.display())]
+    #[error("{} should contain the fingerprint of the repository at {location}, but does not", .path.display())]
     Damaged { location: String, path: PathBuf },
-    #[error("this machine cannot keep or compare the fingerprint of the repository at {location}")]
+    #[error("this machine cannot save or verify the fingerprint of the repository at {location}")]
     Local { location: String, source: SysError },
 }
 

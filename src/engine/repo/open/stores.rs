@@ -29,7 +29,7 @@ use crate::sys::error::SysError;
 use crate::sys::file::create_private_dir;
 use crate::text::format;
 
-/// How long to retry a replica that has not answered yet: the others can stand in for it.
+/// How long to retry a replica that has not responded yet. It is short, because the other replicas can be used instead.
 pub const FIRST_ANSWER_LIMIT: Duration = Duration::from_secs(1);
 
 /// Where a repository is, and how its stores are used.
@@ -47,13 +47,13 @@ pub struct StoreSelection<'a> {
 /// What the caller expects to find.
 #[derive(Clone, Copy, Debug)]
 pub enum ExpectedContents<'a> {
-    /// The repository. Replicas that do not hold it are left out.
+    /// The repository. Replicas that do not contain it are excluded.
     Repository,
     /// The repository, but the replicas with these names may be empty, and are created.
     RepositoryToFill(&'a [String]),
     /// Nothing yet: every store is created.
     Nothing,
-    /// Anything, as after an attack. Each store is waited for, and none is left out for what it holds.
+    /// Anything, as after an attack. Waits for every store, and excludes none because of its contents.
     Anything,
 }
 
@@ -189,14 +189,14 @@ fn exclude_unusable_replicas(client: &Client, may_be_empty: &[String]) {
     for member in unverified {
         let Some(store) = member.store() else { continue };
         member.exclude(match detect_contents(client, &*store) {
-            Ok(StoreContents::Foreign(program)) => format!("it holds a repository of {program}"),
+            Ok(StoreContents::Foreign(program)) => format!("it contains a repository of {program}"),
             Ok(StoreContents::Occupied) => "its file `config` is not lifeboat's".into(),
             Ok(StoreContents::Repository(id))
                 if usual.as_ref().is_some_and(|usual| !usual.starts_with(&id.to_string())) =>
             {
-                format!("it holds another repository, {id}")
+                format!("it contains another repository, {id}")
             }
-            // A bucket that does not exist is made when it is filled.
+            // A bucket that does not exist is created on the first write.
             Ok(_) | Err(StoreError::NoStore { .. }) => continue,
             Err(error) => chain(&error),
         });

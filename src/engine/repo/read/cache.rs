@@ -50,7 +50,7 @@ impl BlockCache {
         }
     }
 
-    /// Drops the oldest block, unless it was used or is the `newest`; then it goes to the end.
+    /// Drops the oldest block, unless it was used or is the `newest`; in that case it moves to the back of the queue.
     fn drop_oldest(&mut self, newest: &BlockCacheKey) {
         let Some(key) = self.order.pop_front() else { return };
         let Some((block, was_used)) = self.blocks.get_mut(&key) else { return };

@@ -100,7 +100,7 @@ pub fn load(repository: &Repository) -> KnownDamage {
     known
 }
 
-/// Like [`load`], without what only this machine knows.
+/// Like [`load`], without the damage that is recorded only locally.
 pub(crate) fn published(client: &Client, keyring: &Keyring) -> Result<KnownDamage, EvidenceError> {
     Ok(newest(client, keyring, &list(client)?)?.unwrap_or_default().1)
 }

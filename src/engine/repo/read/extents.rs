@@ -1,4 +1,4 @@
-//! Where the chunks of a file lie in it, for reading or comparing any part without the rest.
+//! Maps a file's chunks to their offsets, for reading or comparing any part without the rest.
 //!
 //! A tree lists a file's chunks without their lengths, so those come from the index. There are two kinds of
 //! offset: in the *file*, and in its *contents*, which are the file without its holes.
@@ -93,7 +93,7 @@ impl Extents {
         first..self.ends.partition_point(|end| *end < contents.end) + 1
     }
 
-    /// The contents that lie in the range `file`.
+    /// Converts the file range `file` to a range of the contents.
     pub(crate) fn contents_of(&self, file: &Range<u64>) -> Range<u64> {
         let before = |offset: u64| {
             let after = self.data_extents.partition_point(|one| one.in_file <= offset);
@@ -103,7 +103,7 @@ impl Extents {
         before(file.start)..before(file.end)
     }
 
-    /// The ranges of the file in which `contents` lie, in order.
+    /// Converts the range `contents` to file ranges, in order.
     pub(crate) fn file_ranges_of(&self, contents: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
         let Range { start, end } = contents;
         let first = self.data_extents.partition_point(|one| one.in_contents + one.len <= start);

@@ -32,7 +32,7 @@ const DIRECTORIES_MAX: usize = 64;
 const STALE_MAX: u64 = 16;
 /// Number of packs whose existence is checked one at a time. After that, all packs indexed so far are checked together.
 const SINGLE_PACKS: usize = 8;
-/// The bytes of index that describe as many packs as can be listed in the time of one such check.
+/// The cost of one such check, in bytes of index: listing the packs that those bytes describe takes as long.
 const LISTED_BYTES: u64 = 256 << 10;
 
 #[derive(Debug, Default)]
@@ -166,7 +166,7 @@ impl PartialIndex {
         Some(())
     }
 
-    /// The most promising of the unread segments that the table does not know, for about `bytes`.
+    /// The most promising of the unread segments that the table does not cover, up to about `bytes` in total.
     fn next_recent(&self, mut bytes: u64) -> Option<HashSet<SegmentName>> {
         let table = self.table.get().and_then(Option::as_ref);
         let is_recent = |name: &&SegmentName| table.is_none_or(|table| !table.segments().contains(name));
@@ -257,7 +257,7 @@ impl IndexedRepository {
         lock(&self.partial).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id, known))
     }
 
-    /// Fetches what the index lacks. Returns false if it was already complete.
+    /// Fetches the rest of the index. Returns false if it was already complete.
     pub(crate) fn complete_index(&self) -> Result<bool, ReadError> {
         let mut partial = lock(&self.partial);
         if partial.is_some() {

@@ -25,7 +25,7 @@ const FOLDERS_MAX: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct PackPresence {
-    /// The packs that the index had at first, and that have not been looked for. Sorted.
+    /// The packs initially in the index whose presence has not been checked yet. Sorted.
     unseen: Vec<PackRow>,
     folders_left: usize,
     /// Packs that were found to be missing.
@@ -68,7 +68,7 @@ impl PackPresence {
             Ok(stored) => self.gone.extend(indexed.index().exclude_missing(&packs, &stored)),
             Err(error) => {
                 repository.listener().warn(&format!(
-                    "data is stored again, because the packs cannot be listed: {}",
+                    "storing data again, because the packs cannot be listed: {}",
                     chain(&error)
                 ));
                 indexed.index().exclude_missing(&packs, &HashMap::new());
@@ -109,7 +109,7 @@ impl IndexedRepository {
     pub(crate) fn is_stored(&self, id: &ChunkId) -> bool {
         let Some(presence) = &self.presence else { return self.index().contains(id) };
         loop {
-            // Held from the look-up on, or another thread might find the pack missing in between.
+            // Take the lock before the look-up, or another thread might find the pack missing in between.
             let known = presence.read().unwrap_or_else(PoisonError::into_inner);
             let Some(pack) = self.index().trusted_pack_of(id) else { return false };
             if known.has_seen(&pack) {

@@ -103,8 +103,8 @@ impl IndexedRepository {
         self.ahead.wants_all.load(Ordering::Relaxed)
     }
 
-    /// Opens the packs of these chunks of trees all at once, if the store is remote. In a long history, the parts
-    /// of one directory lie in the packs of many backups.
+    /// Opens the packs of these tree chunks all at once, if the store is remote. In a long history, the parts
+    /// of one directory are spread over the packs of many backups.
     pub(crate) fn fetch_trees_ahead(&self, ids: &[ChunkId]) {
         if ids.len() < 2 || !self.is_remote() {
             return;
@@ -133,7 +133,7 @@ impl IndexedRepository {
         }
     }
 
-    /// Frees what was kept for reading trees. Packs that were read ahead stay if memory allows, because
+    /// Frees the memory used for reading trees. Packs that were read ahead stay if memory allows, because
     /// fetching them again would cost round trips.
     pub(crate) fn release_trees(&self) {
         self.release_blocks();

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::time::Timestamp;
 
-/// How long an object counts after it was written back.
+/// How long a repaired object stays in the log.
 pub const COUNTED_DAYS: i64 = 30;
 /// Keeps the record small when a whole disk goes bad.
 const ENTRIES_MAX: usize = 10_000;
@@ -19,7 +19,7 @@ pub struct RepairEntry {
     pub is_repaired: bool,
 }
 
-/// By the keys of the objects.
+/// Repair entries, by object key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RepairLog(BTreeMap<String, RepairEntry>);
 
@@ -63,7 +63,7 @@ impl RepairLog {
         }
     }
 
-    /// Adds what `other` knows. Of two entries for one object, the later counts.
+    /// Merges the entries of `other`. If both have an entry for an object, the later one wins.
     pub fn merge(&mut self, other: &Self) {
         for (key, entry) in &other.0 {
             self.set(key, *self.get(key).map_or(entry, |own| own.max(entry)));

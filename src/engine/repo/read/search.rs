@@ -78,7 +78,7 @@ impl IndexedRepository {
             found.iter().for_each(|(pack, directory)| rows.add_pack(*pack, directory));
             self.index().add_undescribed(&mut rows);
             self.repository().listener().warn(&format!(
-                "the index in the repository lacks {}, found by searching the store instead; run `lifeboat \
+                "the index in the repository lacks {}, which a search of the store found; run `lifeboat \
                  repair`",
                 format::counted(found.len() as u64, "pack", "packs")
             ));
@@ -87,7 +87,7 @@ impl IndexedRepository {
         Ok(())
     }
 
-    /// Those of the packs that are `gone` whose sidecar is large enough to be a copy.
+    /// The packs in `gone` whose sidecar is large enough to be a full copy.
     fn with_full_sidecar(&self, packs: &[PackRow], gone: &HashSet<PackName>) -> HashSet<PackName> {
         let sizes = if gone.is_empty() { HashMap::new() } else { self.repository().pack_sidecar_sizes() };
         let has_full_sidecar =

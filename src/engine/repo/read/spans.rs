@@ -1,4 +1,4 @@
-//! Reads blocks of file contents that lie near each other in a pack with one request.
+//! Reads blocks of file contents that are close together in a pack with one request.
 
 use bytes::Bytes;
 
@@ -8,9 +8,9 @@ use crate::index::rows::ChunkLocation;
 use crate::pack::reader::PackError;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 
-/// The most that one request fetches, and the most that its blocks hold, unless it is a single block.
+/// Maximum size of a span, both as fetched and uncompressed, unless it is a single block.
 const SPAN_BYTES: u64 = 4 << 20;
-/// Unwanted bytes between two blocks that cost less than another request to a remote store.
+/// Maximum gap between two blocks that is cheaper to download than another request to a remote store.
 const REMOTE_GAP_BYTES: u64 = 256 << 10;
 
 fn is_same_block(one: &ChunkLocation, other: &ChunkLocation) -> bool {

@@ -115,7 +115,7 @@ impl VerifiedPacks {
         host: &str,
         time: Timestamp,
     ) -> Result<(), EvidenceError> {
-        keyring.require_role(Role::Restorer, "vouching for packs")?;
+        keyring.require_role(Role::Restorer, "recording verified packs")?;
         let mut packs: Vec<(Timestamp, PackName)> =
             self.packs.iter().map(|(name, time)| (*time, *name)).collect();
         packs.sort_unstable();

@@ -28,13 +28,13 @@ pub struct SnapshotWatch {
     source: Arc<ReloadingRepository>,
     /// The repository, with a cache of the snapshots' records.
     repository: Repository,
-    /// `None` if all is read.
+    /// `None` if all hosts are read.
     wanted: Mutex<Option<HostSelection>>,
     /// Locked for a whole poll, so that an older list never replaces a newer one.
     last: Mutex<LastPoll>,
 }
 
-/// What the last list was made from.
+/// The inputs of the last snapshot list.
 #[derive(Default)]
 struct LastPoll {
     wanted: Option<HostSelection>,
@@ -84,7 +84,7 @@ impl SnapshotWatch {
             None => SnapshotList::read(client, keyring),
             Some(wanted) => SnapshotList::read_wanted(client, keyring, now, |_| wanted.clone()),
         };
-        // A snapshot's segments are stored before it, so the index has those of all that are listed here.
+        // A snapshot's segments are stored before it, so the index covers every snapshot listed here.
         let (list, renewed) = client.join(read, || self.source.reload());
         let list = list.map_err(unread)?;
         renewed?;

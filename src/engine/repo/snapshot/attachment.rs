@@ -60,7 +60,7 @@ pub struct Attachment {
 }
 
 impl Attachment {
-    /// The kind of database; `None` if this is no dump, or one of a later version.
+    /// The kind of database; `None` if this is not a dump, or its engine is unknown to this version.
     pub fn engine(&self) -> Option<DatabaseEngine> {
         self.engine.as_deref().and_then(DatabaseEngine::parse)
     }
@@ -117,10 +117,10 @@ pub trait AttachmentSink {
     /// Adds a directory of live files.
     fn put_directory(&mut self, path: &[u8], stat: &Stat) -> io::Result<()>;
 
-    /// True if `directory` is the repository or another of Lifeboat's own, which no backup saves.
+    /// True if `directory` is the repository or another Lifeboat directory, which backups always exclude.
     fn is_lifeboat_dir(&self, directory: &Stat) -> bool;
 
-    /// Adds a live file without reading it, if the last backup has read it with this very `stat`.
+    /// Adds a live file without reading it, if the last backup has read it with the same `stat`.
     fn put_unchanged(&mut self, path: &[u8], stat: &Stat) -> io::Result<bool>;
 
     /// Like [`AttachmentSink::put`], for one of the many files of a running server. It is not listed in the attachment's record,
@@ -155,7 +155,7 @@ pub trait AttachmentSink {
 pub enum KeyRejection {
     #[error("{0}")]
     Unusable(&'static str),
-    #[error("is that of {theirs}, not of {own} or its group")]
+    #[error("belongs to {theirs}, not to {own} or its group")]
     OtherHost { theirs: String, own: String },
 }
 
@@ -175,7 +175,7 @@ pub trait Contributor: Send {
     ) -> Result<(), ContributeError>;
 }
 
-/// The components of `path` below `/.lifeboat`; `None` if it lies elsewhere or a name is invalid.
+/// The components of `path` below `/.lifeboat`; `None` if it is outside that directory or a name is invalid.
 pub(crate) fn names_below(path: &str) -> Option<Vec<&str>> {
     let rest = path.strip_prefix('/')?.strip_prefix(DIRECTORY)?.strip_prefix('/')?;
     let names: Vec<&str> = rest.split('/').collect();

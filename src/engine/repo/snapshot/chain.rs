@@ -161,8 +161,8 @@ fn list_own(
     Ok(listed)
 }
 
-/// A number above those of all `listed` snapshots, for a machine that has not made the newest and may be
-/// unable to read it: the store's timestamps in milliseconds exceed any earlier number.
+/// A sequence number above those of all `listed` snapshots, for a machine that did not create the newest one and may
+/// be unable to read it. The store's timestamps in milliseconds exceed any earlier number.
 fn sequence_above_all(listed: &[ObjectMeta]) -> u64 {
     let millis = |time: Timestamp| {
         u64::try_from(time.seconds).ok()?.checked_mul(1000)?.checked_add(u64::from(time.nanos / 1_000_000))

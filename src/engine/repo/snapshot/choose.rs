@@ -53,7 +53,7 @@ impl UnreadableRecord {
     }
 }
 
-/// What could not be read when snapshots were listed, and the resulting kind of error.
+/// A warning about snapshots that could not be read, and the resulting kind of error.
 #[derive(Clone, Debug)]
 pub struct SkipWarning {
     pub text: String,
@@ -149,7 +149,7 @@ impl SnapshotList {
         Ok(())
     }
 
-    /// Like [`Self::read`], with all that choosing by `names` needs.
+    /// Like [`Self::read`], plus the data needed to resolve `names`.
     pub fn read_for(
         client: &Client,
         keyring: &Keyring,
@@ -181,7 +181,7 @@ impl SnapshotList {
             return Some(SkipWarning { text, kind: ErrorKind::Key });
         }
         let text = format!("skipped unreadable snapshots: {listed}{more}");
-        Some(SkipWarning::damage(format!("{text}; `lifeboat check` says what is damaged")))
+        Some(SkipWarning::damage(format!("{text}; `lifeboat check` reports what is damaged")))
     }
 
     /// Finds the snapshot called `name` among those that `filter` matches.
@@ -440,7 +440,7 @@ fn same_name_note(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&S
         others.filter(|one| is_other(one)).or_else(|| candidates.iter().copied().rfind(is_other)).or(others);
     match other.filter(|_| chosen.twin.is_some() || others.is_some()) {
         Some(other) => format!(
-            "; another machine is called {} too, and its newest is {} of {}",
+            "; another machine is called {} too, and its newest snapshot is {} from {}",
             other.host,
             other.id.short(),
             format::timestamp(other.time)
@@ -455,7 +455,7 @@ pub fn misdated_warning(snapshot: &Snapshot, made: EarliestCompletion, is_skippe
     if is_skipped {
         format!("skipped {snapshot}: {why}; use its id to choose it")
     } else {
-        format!("{snapshot}, may be newer than its date: {why}; there is no earlier one")
+        format!("{snapshot}, may be newer than its date: {why}; there is no earlier snapshot")
     }
 }
 

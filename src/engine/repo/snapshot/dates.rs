@@ -27,13 +27,13 @@ use crate::text::format;
 
 /// Stores round their dates, and a record takes a moment to arrive.
 const ROUNDING: Duration = Duration::from_secs(1);
-/// How far a store's clock may be ahead before the beginning of a backup is doubted.
+/// How far a store's clock may be ahead before a backup's start time is considered wrong.
 const SKEW: Duration = Duration::from_secs(300);
 
 /// A record's claims about when it was made, in addition to `time` and `finished`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DateClaims {
-    /// When the backup really began, if its `time` was chosen.
+    /// When the backup really began, if its `time` was overridden.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began: Option<Timestamp>,
     /// For a snapshot made from another: the earliest completion time of the original, if it was later than `finished`.
@@ -71,8 +71,8 @@ impl EarliestCompletion {
         let what = match self.source {
             DateSource::Record => "it was finished at",
             DateSource::Store => "the store received it at",
-            DateSource::Epoch => "it follows a record of the repository from",
-            DateSource::Parent => "it follows a snapshot that was finished at",
+            DateSource::Epoch => "it is newer than a repository record written at",
+            DateSource::Parent => "it is newer than a snapshot that was finished at",
             DateSource::Original => "its original was stored at",
             DateSource::Rewrite => "it is a rewritten version, which the store received at",
         };
@@ -91,7 +91,7 @@ pub struct DateEvidence {
 }
 
 impl DateEvidence {
-    /// Reads the evidence for `snapshots`, whose records must all lie in `folders`.
+    /// Reads the evidence for `snapshots`, whose records must all be in `folders`.
     pub(crate) fn read_in(
         client: &Client,
         keyring: &Keyring,
@@ -104,7 +104,7 @@ impl DateEvidence {
             None => dates.add_store(client, folders)?,
             Some(replicas) => {
                 for store in replicas.set().members().iter().filter_map(|member| member.store()) {
-                    // The others have dates too, and a replica that is unreachable is reported elsewhere.
+                    // The other replicas have dates too, and an unreachable one is reported elsewhere.
                     let _ = Client::new(store).and_then(|one| dates.add_store(&one, folders));
                 }
             }
@@ -175,8 +175,8 @@ impl DateEvidence {
         later(later(own, epoch.map(capped)), parent.map(capped))
     }
 
-    /// When the store received `snapshot`, if files were removed from it by `rewrite`. In doubt, the original is
-    /// the better choice, so nothing is allowed for rounding.
+    /// When the store received `snapshot`, if `rewrite` removed files from it. No rounding margin is applied, because
+    /// the original is the better choice when in doubt.
     pub fn rewrite_time(&self, snapshot: &Snapshot) -> Option<Timestamp> {
         snapshot.replaces.and(self.stored.get(&snapshot.id)).map(|(time, _)| *time)
     }
@@ -200,7 +200,7 @@ impl DateEvidence {
     }
 }
 
-/// The keys below `prefix`, each with the dates of all its versions, or else of the one that is there.
+/// The keys below `prefix`, each with the dates of all its versions, or else of the current version.
 fn first_dates(client: &Client, prefix: &str) -> Result<Vec<(String, Timestamp)>, StoreError> {
     // An object that `recover` has written again keeps its first date in a version.
     if let Some(Ok(versions)) = client.store().vault().map(|vault| client.block_on(vault.versions(prefix))) {

@@ -26,7 +26,7 @@ use crate::sys::process;
 const ID_FILE: &str = "machine";
 /// The file with the time, in Unix seconds, of this machine's first snapshot in a repository.
 const SINCE_FILE: &str = "since";
-/// The file with two identities: this machine's, and that of the lost one whose place it has taken.
+/// The file with two identities: this machine's, and that of the lost machine that it replaces.
 const SUCCESSOR_FILE: &str = "machine-succeeds";
 /// Minimum length of a usable system id.
 const ID_MIN: usize = 8;
@@ -36,7 +36,7 @@ const NAME_CHARS: usize = 4;
 const REPLACED_AFTER_SECONDS: i64 = 14 * 24 * 3600;
 /// This many single-snapshot machines are treated as one machine without lasting state: a container.
 pub(crate) const EPHEMERAL_MIN: usize = 3;
-/// A container that runs several jobs and keeps its id is gone within this time, and the next has another name.
+/// Maximum lifetime of a container that runs several jobs under one id; its successor has another name.
 pub(crate) const SHORT_LIVED_SECONDS: i64 = 6 * 3600;
 /// The file with the host name under which this machine has made snapshots since that time.
 const NAME_FILE: &str = "machine-name";
@@ -154,7 +154,7 @@ pub(crate) fn this_machine(
     // Older versions stored this time as the mtime of an empty file.
     let noted = noted.or_else(|| Some(fs::metadata(&file).ok()?.modified().ok()?.into()));
     let named = fs::read_to_string(repository_dir.join(NAME_FILE)).ok();
-    // A clone has the files of its original, but begins now.
+    // A clone inherits these files from the original machine, but its own history starts now.
     let noted = noted.filter(|_| named.as_ref().is_none_or(|named| *named == name));
     if named.as_ref() != Some(&name) {
         let _ = write(repository_dir, NAME_FILE, &name);
@@ -186,7 +186,7 @@ fn split_ids(identity: &str) -> (&str, Option<&str>) {
 }
 
 /// True if two identities can belong to one machine. Only root can read the hardware's id, and earlier releases
-/// record no name: what one of them lacks is not compared.
+/// record no name: a part that either identity lacks is not compared.
 pub fn is_same(one: &str, other: &str) -> bool {
     let names = split_name(one).1.zip(split_name(other).1);
     let ((one, hardware), (other, others)) = (split_ids(one), split_ids(other));
@@ -254,7 +254,7 @@ fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
     }
 }
 
-/// Leaves out the names of a machine that changes them all the time, as a container or a laptop may. Such a machine's
+/// Ignores the host names of a machine that changes them all the time, as a container or a laptop may. Such a machine's
 /// backup counter rises monotonically, unlike that of a set of clones.
 fn drop_changing_names(snapshots: &mut [&mut Snapshot]) {
     let mut states: BTreeMap<(String, String), Vec<&mut SnapshotMachine>> = BTreeMap::new();

@@ -1,6 +1,6 @@
 //! A note, written by `prune` for large ledgers, that lists the snapshots of each host that `latest` can refer to.
 //!
-//! A reader then need not fetch the others. The note could hide snapshots, so it is signed. It holds for one
+//! A reader then need not fetch the others. The note could hide snapshots, so it is signed. It is valid for one
 //! ledger only, and says nothing about later snapshots.
 
 use std::collections::{BTreeMap, BTreeSet};

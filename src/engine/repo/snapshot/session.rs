@@ -153,11 +153,11 @@ pub enum SessionError {
     /// The epoch records cannot be read; without them, nothing may be deduplicated or acknowledged.
     #[error(transparent)]
     Epoch(#[from] EpochError),
-    #[error("a segment of the index cannot be written")]
+    #[error("an index segment cannot be written")]
     Segment(#[source] SegmentError),
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    #[error("another object has the name of this snapshot; run the backup again")]
+    #[error("an object with this snapshot's name already exists; run the backup again")]
     Taken,
     #[error(
         "the key of this backup was removed from the repository, so its signatures are no longer valid; \
@@ -165,8 +165,8 @@ pub enum SessionError {
     )]
     Revoked,
     #[error(
-        "a garbage collection overtook this backup, so it is not valid; older snapshots are safe; run it \
-        again, and it will use the data already stored"
+        "a concurrent prune invalidated this backup; older snapshots are safe; run it \
+        again, and it will reuse the data already stored"
     )]
     InvalidatedByPrune,
 }

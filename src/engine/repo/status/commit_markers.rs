@@ -1,8 +1,8 @@
 //! Uses index segments to detect lost snapshots that are neither listed nor known to a prune.
 //!
 //! A listing can be silently incomplete, and nothing else refers to a host's newest snapshot. But a session marks its
-//! last segment before it commits. If the snapshot of such a session is not listed, something has to explain that: a
-//! decision, or a record of the session, which an unfinished or failed one leaves.
+//! last segment before it commits. If the snapshot of such a session is not listed, there must be an explanation:
+//! either a decision, or the session record that an unfinished or failed session leaves behind.
 //!
 //! Earlier releases mark nothing. Their segments count as evidence only for a host that has no snapshot at all.
 

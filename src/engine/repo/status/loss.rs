@@ -28,7 +28,7 @@ pub enum LossEvidence {
     Gap {
         host: String,
         next: SnapshotId,
-        /// Snapshots that were there when the gap was accepted, and are gone too.
+        /// Snapshots that existed when the gap was accepted, and are now missing too.
         grown: Vec<SnapshotId>,
         /// The host's chain tips (snapshots without a successor), with their epochs. Losing one would only widen the
         /// gap.
@@ -40,7 +40,7 @@ pub enum LossEvidence {
     Unlisted { host: String, id: SnapshotId },
     /// Its record has reappeared, but was missing during a prune, which did not keep its data.
     Returned { host: String, id: SnapshotId },
-    /// The snapshot is still there, but the decision that has protected it is not.
+    /// The snapshot still exists, but the decision that protected it is missing.
     Protection { id: SnapshotId },
 }
 

@@ -21,7 +21,7 @@ use crate::store::sidecar;
 /// Why nothing may be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PruneBlocker {
-    /// A decision cannot be read; it may bring a forgotten snapshot back.
+    /// A decision cannot be read; it may undelete a forgotten snapshot.
     Decision {
         key: String,
         what: String,

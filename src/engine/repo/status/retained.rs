@@ -38,7 +38,7 @@ pub enum ObjectNeed {
 pub struct RetainedSet {
     /// The snapshots that readers see, oldest first.
     pub visible: Vec<Snapshot>,
-    /// Hidden ones that `undelete` can still bring back.
+    /// Hidden snapshots that `undelete` can still restore.
     pub recoverable: Vec<Snapshot>,
     pub visibility: Visibility,
     /// `None` while a snapshot is lost or unreadable: it could need anything.
@@ -48,7 +48,7 @@ pub struct RetainedSet {
     records: BTreeMap<String, ObjectNeed>,
     /// The snapshots whose decisions still matter.
     decided: HashSet<SnapshotId>,
-    /// Those whose protection is lost.
+    /// The snapshots whose protection is lost.
     unprotected: Vec<SnapshotId>,
 }
 
@@ -128,7 +128,7 @@ impl RetainedSet {
         self.visible.iter().chain(&self.recoverable)
     }
 
-    /// The need for the record of a snapshot.
+    /// Whether the snapshot record `key` is still needed.
     pub(crate) fn need_of_record(&self, key: &str) -> ObjectNeed {
         self.records.get(key).copied().unwrap_or(ObjectNeed::Unknown)
     }

@@ -79,7 +79,7 @@ impl OmittedEntries {
         let parse = |names: &[String]| {
             let names = names.iter().map(|name| parse_bytes(name)).collect::<Option<Vec<_>>>();
             let mut names =
-                names.ok_or(TreeError::Value { line: 1, what: "a name left out is not valid base64" })?;
+                names.ok_or(TreeError::Value { line: 1, what: "the name of an omitted entry is not valid base64" })?;
             names.sort_unstable();
             Ok(names)
         };

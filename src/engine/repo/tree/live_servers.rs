@@ -15,7 +15,7 @@ pub enum ServerFamily {
     Mongo,
 }
 
-/// A file that every data directory has, and one that is there, and not empty, while its server runs.
+/// A file that every data directory has, and one that exists and is not empty while its server runs.
 const MARKER_FILES: [(ServerFamily, &[u8], &[u8]); 3] = [
     (ServerFamily::Postgres, b"PG_VERSION", b"postmaster.pid"),
     (ServerFamily::Mysql, b"ibdata1", b"ibtmp1"),

@@ -69,7 +69,7 @@ pub(crate) fn suggestion_text(near: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)
     });
     let near: Vec<String> = near.iter().map(|path| show_path(path)).collect();
     if near.is_empty() {
-        text.push_str("; `lifeboat ls` shows what it has");
+        text.push_str("; `lifeboat ls` lists its contents");
     } else {
         text.push_str("; it has ");
         text.push_str(&near.join(", "));

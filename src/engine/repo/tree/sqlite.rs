@@ -7,7 +7,7 @@ use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::engine::DatabaseEngine;
 use crate::sys::file::begins_with;
 
-/// The key in a dump's details for those of its database's files that changed while the backup read them.
+/// The key in a dump's details that lists the database files which changed while the backup read them.
 const TORN: &str = "torn_files";
 
 /// The name suffix and magic bytes of each log (https://www.sqlite.org/fileformat2.html).

@@ -2,7 +2,7 @@
 //!
 //! Each decision is a signed record under a random name, so that machines never compete for a name. Decisions
 //! are immutable: a decision is undone by another record that names it, so their order does not matter. A
-//! forgotten snapshot is hidden at once, and can be brought back until the next `prune` deletes its data.
+//! forgotten snapshot is hidden at once, and can be undeleted until the next `prune` deletes its data.
 //!
 //! If a snapshot is both forgotten and protected, one decision was made without knowledge of the other. Protection
 //! wins: it can be released later, but deleted data does not come back. For the same reason an undo also cancels every
@@ -182,7 +182,7 @@ impl Decisions {
         ends
     }
 
-    /// Builds a decision that forgets `snapshots`, even those that were brought back before.
+    /// Builds a decision that forgets `snapshots`, even those that were undeleted earlier.
     pub fn forget(&self, snapshots: &[SnapshotId]) -> NewDecision {
         let wanted: HashSet<_> = snapshots.iter().collect();
         let undos = self.all.iter().filter(|one| one.kind == DecisionKind::Undo);

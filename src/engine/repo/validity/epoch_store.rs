@@ -45,18 +45,18 @@ const ATTEMPTS_MAX: u32 = 16;
 pub enum EpochError {
     #[error("the epoch records cannot be read or written")]
     Store(#[source] StoreError),
-    #[error("{key} is damaged: {what}; put it back from another copy, or see `lifeboat repair`")]
+    #[error("{key} is damaged: {what}; restore it from another copy, or see `lifeboat repair`")]
     Damaged { key: String, what: String },
     /// The store shows an older state than this machine has seen.
     #[error(
         "this machine has seen epoch {known} of the repository, and the store now shows {found}: somebody \
-         put an older state back; if that was you, run `lifeboat key trust` with the repository's fingerprint"
+         restored an older state; if that was you, run `lifeboat key trust` with the repository's fingerprint"
     )]
     RolledBack { known: u64, found: u64 },
     #[error("the epoch records change faster than they can be read; try again")]
     Contended,
     #[error(
-        "the replicas within reach do not agree on {key}; try again when all are back, or after `lifeboat \
+        "the reachable replicas do not agree on {key}; try again when all are reachable, or after `lifeboat \
          replica sync`"
     )]
     Undecided { key: String },
@@ -259,7 +259,7 @@ pub(crate) fn read_state(client: &Client, keyring: &Keyring) -> Result<EpochStat
     })
 }
 
-/// Like [`state`], with the number that the backup's snapshot must record.
+/// Like [`read_state`], with the number that the backup's snapshot must record.
 ///
 /// If the newest record is undecided, the backup begins as if it had read the one before as well: it avoids that
 /// record's packs too, and records its number. That is safe whichever record wins.
@@ -273,7 +273,7 @@ pub(crate) fn read_state_for_backup(
         let before = newest_below(client, keyring, number)?.epoch;
         for list in [before.condemned, before.doomed].into_iter().flatten() {
             match read_packs(client, &list) {
-                // A collector has deleted the list, so it has seen the vote decided.
+                // A prune has deleted the list, so the vote was already decided.
                 Err(error) if error.is_not_found() => {}
                 packs => state.excluded.extend(packs?),
             }
@@ -295,7 +295,7 @@ pub(crate) fn with_lists<T>(
         match read(&epoch) {
             Err(error) if error.is_not_found() => {
                 if before == Some(epoch.number) {
-                    let what = "a list that it names is missing".into();
+                    let what = "a list that it refers to is missing".into();
                     return Err(EpochError::Damaged { key: record_key(epoch.number), what });
                 }
                 before = Some(epoch.number);

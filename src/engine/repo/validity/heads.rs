@@ -43,7 +43,7 @@ fn deleted_name(record: &ObjectHash) -> String {
 }
 
 impl HeadsList {
-    /// A list that knows nothing of the snapshots that prunes up to `epoch` have deleted.
+    /// A new list, with no record of the snapshots that prunes up to `epoch` have deleted.
     pub(in crate::repo) fn begin(epoch: &Epoch) -> Self {
         Self { entries: [(hash(COMPLETE_FROM), epoch.settled)].into(), settled: epoch.settled }
     }

@@ -131,7 +131,7 @@ pub fn describe_revoked(hosts: &[&str]) -> Option<String> {
     (!hosts.is_empty()).then(text)
 }
 
-/// The result of bringing a forgotten snapshot back.
+/// The result of undeleting a forgotten snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UndeleteOutcome {
     /// The snapshot is visible again and complete.
@@ -143,7 +143,7 @@ pub enum UndeleteOutcome {
 }
 
 impl Visibility {
-    /// Whether `snapshot` was brought back in time. Call after storing the undo decision.
+    /// Whether `snapshot` was undeleted in time. Call after storing the undo decision.
     pub fn undelete_outcome(&self, snapshot: &Snapshot) -> UndeleteOutcome {
         if !self.is_valid(snapshot) {
             UndeleteOutcome::TooLate

@@ -47,7 +47,7 @@ impl TimelinePath {
     }
 
     /// The timeline from whose file the segment `number` is read. A new timeline copies the part of its first
-    /// segment that lies before the fork.
+    /// segment that precedes the fork.
     fn timeline_of_segment(&self, number: u64, size_bits: u32) -> u32 {
         let found = self.ancestors.iter().find(|(_, left)| number < left.0 >> size_bits);
         found.map_or(self.timeline, |(own, _)| *own)
@@ -69,14 +69,14 @@ impl TimelinePath {
     }
 }
 
-/// Segments that no recovery can pass.
+/// A run of segments that blocks recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WalGap {
-    /// The first of them.
+    /// The name of the first segment in the gap.
     pub name: String,
     pub numbers: RangeInclusive<u64>,
-    /// When the segment after them was stored, or the base backup that ends in them; `None` if they are known not to be
-    /// in flight.
+    /// When the segment after the gap was stored, or the base backup that ends in the gap; `None` if the segments are
+    /// known not to be in flight.
     pub followed: Option<Timestamp>,
     pub kind: WalGapKind,
 }
@@ -84,11 +84,11 @@ pub struct WalGap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WalGapKind {
     Missing,
-    /// It cannot be read, or there are two.
+    /// The segment cannot be read, or has two conflicting versions.
     Damaged,
-    /// The server has left changes out of it.
+    /// The segment was written with `wal_level = minimal`, and lacks some changes.
     Minimal,
-    /// Another server has written the WAL in which a base backup lies.
+    /// Another server has written the WAL at the position of a base backup.
     Foreign,
 }
 
@@ -99,9 +99,9 @@ impl WalGap {
         match self.kind {
             WalGapKind::Missing if count > 1 => format!("lacks {count} segments from {name} on"),
             WalGapKind::Missing => format!("lacks {name}"),
-            WalGapKind::Damaged => format!("has no sound {name}"),
+            WalGapKind::Damaged => format!("has no intact copy of {name}"),
             WalGapKind::Minimal => format!("was written with wal_level = minimal from {name} on"),
-            WalGapKind::Foreign => format!("is another server's at {name}"),
+            WalGapKind::Foreign => format!("was written by another server at {name}"),
         }
     }
 }
@@ -110,11 +110,11 @@ impl WalGap {
 pub struct WalArchive {
     pub system: u64,
     pub size_bits: u32,
-    /// Every file, with what the store says of it.
+    /// Every file, with its metadata in the store.
     pub files: Vec<(WalObject, ObjectMeta)>,
     /// One for each timeline, lowest first.
     pub timelines: Vec<TimelinePath>,
-    /// Names under which there are different contents.
+    /// File names that are stored with conflicting contents.
     pub conflicts: BTreeSet<String>,
     /// The keys of histories that cannot be read, each with the reason.
     pub damaged: BTreeMap<String, String>,
@@ -124,7 +124,7 @@ pub struct WalArchive {
     archived: BTreeSet<String>,
     /// The last segment that was stored, if it is lost.
     lost_end: Option<WalFile>,
-    /// Indices into `files`, by timeline and number; that of an intact object, if there is one.
+    /// Indices into `files`, by timeline and number; an intact object is preferred.
     segments: BTreeMap<(u32, u64), usize>,
 }
 
@@ -256,7 +256,7 @@ impl WalArchive {
         let Some(data) = data.filter(|data| system_of(data).ok() == Some(base.system)) else {
             return BTreeSet::new();
         };
-        // A standby marks what its primary has yet to archive.
+        // A standby marks segments as archived before its primary has archived them.
         if data.join("standby.signal").exists() {
             return BTreeSet::new();
         }
@@ -276,7 +276,7 @@ impl WalArchive {
         Self { lost_end: lost.iter().rfind(|one| one.system == self.system).map(|one| one.file), ..self }
     }
 
-    /// The number of the segment with which `line` has ended, if that is lost.
+    /// The number of the segment at the end of `line`, if that segment is lost.
     pub(crate) fn lost_end(&self, line: &TimelinePath) -> Option<u64> {
         let WalFile::Segment(place) = self.lost_end? else { return None };
         (place.timeline == line.timeline).then(|| place.number(self.size_bits))
@@ -324,7 +324,7 @@ impl WalArchive {
 
     /// The object of the file `name`; an intact one, if there is any.
     pub(crate) fn file(&self, name: &str) -> Option<&WalObject> {
-        // No name has a hyphen, so the keys of one name lie together.
+        // No name has a hyphen, so the keys of one name are adjacent.
         let prefix = format!("{}{name}-", folder_of(self.system, name));
         let first = self.files.partition_point(|(stored, _)| stored.key.as_str() < prefix.as_str());
         let named =
@@ -360,7 +360,7 @@ impl WalArchive {
         self.last_commit_before(line, u64::MAX)
     }
 
-    /// The same in the segments before the number `end`.
+    /// Like [`Self::last_commit`], but only for the segments before number `end`.
     pub(crate) fn last_commit_before(&self, line: &TimelinePath, end: u64) -> Option<Timestamp> {
         let intact = self
             .segments_on(line, 0)
@@ -394,7 +394,7 @@ impl WalArchive {
         gaps
     }
 
-    /// The segments `numbers` of `line`; fails unless each is there, once.
+    /// The segments `numbers` of `line`; fails unless each is stored exactly once.
     pub(crate) fn contiguous_segments(
         &self,
         line: &TimelinePath,
@@ -427,7 +427,7 @@ impl WalArchive {
         let (name, position) = (self.name(line, number), Lsn(number << self.size_bits));
         if self.segments_on(line, number).is_empty() && self.lost_end(line) < Some(number) {
             return WalError::TargetBeyondEnd(format!(
-                "the WAL ends before the segment {name}; `--at latest` takes all of it"
+                "the WAL ends before the segment {name}; `--at latest` replays all archived WAL"
             ));
         }
         if self.segments_on(line, 0).first().is_some_and(|(first, ..)| *first > number) {

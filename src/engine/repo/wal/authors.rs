@@ -63,7 +63,7 @@ pub fn check_archiver_key(
     let contents = SlotContents::decode(key).ok();
     let Some(keyring) = contents.and_then(|it| Keyring::from_contents(it, repository.config(), "key").ok())
     else {
-        return Ok(Some(KeyRejection::Unusable("is none of this repository")));
+        return Ok(Some(KeyRejection::Unusable("does not belong to this repository")));
     };
     let signer = keyring.verified_certificate();
     if !EnrolledKeys::load(repository)?.has(&signer.public_key, signer.role, &signer.label) {
@@ -110,7 +110,7 @@ impl<'a> WalReader<'a> {
         }
     }
 
-    /// Lets `status` and the archiver know. If that fails, the next `check --read-data` does.
+    /// Records the damage for `status` and the archiver. If that fails, the next `check --read-data` records it.
     fn record_damage(&self, key: &str, what: &str) {
         let known =
             KnownDamage { log: [(key.to_owned(), what.to_owned())].into(), ..damage::load(self.repository) };
@@ -130,6 +130,6 @@ impl<'a> WalReader<'a> {
             .filter(|dump| dump.details.get(SYSTEM) == Some(&stored.system.to_string()));
         let mut hosts = own.filter_map(|dump| dump.details.get(ARCHIVER)).chain([&base.host]);
         (!hosts.any(|host| is_trusted_signer(signer, host, group)))
-            .then(|| format!("whose key is neither that of {} nor of its group", base.host))
+            .then(|| format!("whose key belongs neither to {} nor to its group", base.host))
     }
 }

@@ -25,7 +25,7 @@ pub const ARCHIVER: &str = "archiver_host";
 /// The data directory, as the machine that made the backup sees it.
 pub const DIRECTORY: &str = "data_directory";
 
-/// Where a base backup lies in the WAL.
+/// The position of a base backup in the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupSpan {
     pub system: u64,
@@ -69,7 +69,7 @@ impl BackupSpan {
         })
     }
 
-    /// Those of the base backups in `snapshots`, oldest first.
+    /// The spans of the base backups in `snapshots`, oldest first.
     pub fn all<'a>(snapshots: impl IntoIterator<Item = &'a Snapshot>) -> Vec<Self> {
         spans(&BaseBackup::all(snapshots))
     }
@@ -123,7 +123,7 @@ impl<'a> BaseBackup<'a> {
 pub const DAMAGED: &str = "the server's own files are damaged";
 pub const LEFT_OUT: &str = "is left out: it leads to nothing that the server owns";
 
-/// What was known to be wrong with the files of the base backup `attachment` when it was made.
+/// The problem, if any, that was found in the files of the base backup `attachment` when it was taken.
 pub fn known_fault(attachment: &Attachment) -> Option<&String> {
     attachment.omissions.iter().find(|text| text.contains(DAMAGED) || text.contains(LEFT_OUT))
 }
@@ -132,7 +132,7 @@ pub fn spans(bases: &[BaseBackup<'_>]) -> Vec<BackupSpan> {
     bases.iter().map(|base| base.span).collect()
 }
 
-/// True if the job that made `attachment` asks for recovery to a point in time.
+/// True if the job that made `attachment` requires point-in-time recovery.
 pub fn has_window(attachment: &Attachment) -> bool {
     attachment.engine().is_some_and(DatabaseEngine::is_base_backup) && attachment.details.contains_key(WINDOW)
 }

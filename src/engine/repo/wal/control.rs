@@ -7,7 +7,7 @@ use crc_fast::{CrcAlgorithm, checksum};
 
 use crate::repo::wal::name::Lsn;
 
-/// Only the first sector is written in one piece, so all fields lie in it.
+/// Only the first sector is written atomically, so all fields are within it.
 const FIELDS_MAX_BYTES: usize = 512;
 const FLOAT_TEST: f64 = 1_234_567.0;
 
@@ -39,7 +39,7 @@ impl ServerLimits {
         "track_commit_timestamp",
     ];
 
-    /// Reads the data of a record of changed parameters.
+    /// Parses the data of a parameter change record.
     pub(super) fn of_record(data: &[u8]) -> Option<Self> {
         Self::at(data, 0, [20, 24, 25])
     }
@@ -83,7 +83,7 @@ impl ServerLimits {
         self.0[3]
     }
 
-    /// These limits, with room for the prepared transactions that `earlier` had room for.
+    /// These limits, allowing at least as many prepared transactions as `earlier`.
     pub fn with_prepared_capacity_of(mut self, earlier: &Self) -> Self {
         self.0[3] = self.0[3].max(earlier.0[3]);
         self
@@ -95,14 +95,14 @@ pub struct ControlFile {
     pub system: u64,
     /// Part of the name of the cluster's directory in a tablespace.
     pub catalog_version: u32,
-    /// Where the record of the last checkpoint lies.
+    /// The position of the last checkpoint record.
     pub checkpoint: Lsn,
     pub timeline: u32,
     pub limits: ServerLimits,
 }
 
 impl ControlFile {
-    /// `None` unless the checksum holds, which it does not while the server is writing the file.
+    /// `None` unless the checksum is valid, which it is not while the server is writing the file.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         let bytes = bytes.get(..FIELDS_MAX_BYTES)?;
         let test = (136..FIELDS_MAX_BYTES)

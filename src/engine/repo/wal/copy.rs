@@ -22,7 +22,7 @@ use crate::sys::parallel;
 #[derive(Debug, Default)]
 pub struct WalCopyReport {
     pub pushed: PushStats,
-    /// Why files were left out.
+    /// Why files were skipped.
     pub failures: Vec<WalError>,
 }
 

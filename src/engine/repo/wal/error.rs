@@ -23,26 +23,26 @@ pub enum WalError {
     Epoch(#[from] EpochError),
     #[error(transparent)]
     Local(#[from] SysError),
-    #[error("{path} is no file of PostgreSQL's log: {why}")]
+    #[error("{path} is not a PostgreSQL WAL file: {why}")]
     NotWalFile { path: String, why: &'static str },
     #[error(
-        "the repository has other contents under the name {name}: two servers write the same timeline of \
-         system {system}, as a copy does that was started without a recovery; switch archiving off there"
+        "the repository already has {name} with different contents: two servers write the same timeline of \
+         system {system}, as happens when a copy is started without recovery; disable archiving on the copy"
     )]
     Conflict { system: u64, name: String },
     #[error("{key} is damaged: {what}")]
     Damaged { key: String, what: String },
     #[error("{name} cannot be stored: {what}")]
     Encode { name: String, what: String },
-    #[error("the archive lacks the WAL segment {name}, and does not end before it{reach}")]
+    #[error("the archive lacks the WAL segment {name}, which leaves a gap{reach}")]
     Gap { name: String, reach: String },
 
     #[error(
-        "the server ran with wal_level = minimal from the WAL segment {name} on, and no recovery passes that; \
-         `--at {start}` recovers up to there"
+        "the server ran with wal_level = minimal from the WAL segment {name} on, and recovery cannot continue past it; \
+         `--at {start}` recovers up to that segment"
     )]
     Minimal { name: String, start: Lsn },
-    #[error("{name} was archived by {label}, {why}; --trusted uses it all the same")]
+    #[error("{name} was archived by {label}, {why}; --trusted uses it anyway")]
     Untrusted { name: String, label: String, why: String },
     #[error(
         "this key was removed from the repository; `lifeboat wal setup --apply` gives the server a new one"
@@ -58,7 +58,7 @@ pub enum WalError {
     #[error("{0}")]
     UnresolvedTarget(String),
     #[error(
-        "the tablespace that was created at {at} would be written where the original lies; recover with \
+        "the tablespace that was created at {at} would be written to the original tablespace's directory; recover with \
          `--at {at}`, or into the original data directory"
     )]
     Tablespace { at: String },
@@ -69,7 +69,7 @@ pub enum WalError {
 impl WalError {
     /// The segment `name`, which begins at `start`, is damaged in the object `key`.
     pub(crate) fn of_segment(key: String, what: &str, name: &str, start: Lsn) -> Self {
-        let hint = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` mends it");
+        let hint = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` repairs it");
         WalError::Damaged { key, what: format!("{what}; `--at {start}` recovers up to this segment; {hint}") }
     }
     pub fn kind(&self) -> ErrorKind {

@@ -17,14 +17,14 @@ use crate::store::error::StoreError;
 use crate::sys::file::{atomic_replace, create_private_dir};
 use crate::sys::{parallel, process};
 
-/// The fewest segments that one call fetches, so that the repository is opened once for many.
+/// Minimum number of segments that one call fetches, so that the repository is opened once for many.
 const BATCH_MIN: usize = 8;
 
 /// The segments that were fetched ahead for one server.
 pub struct WalSpool(PathBuf);
 
 impl WalSpool {
-    /// `whose` tells servers and repositories apart. The files are not synced, so they count only until the machine
+    /// `whose` identifies the server and repository. The files are not synced, so they are valid only until the machine
     /// restarts; `None` if the boot id is unavailable.
     pub fn new(cache: &Path, whose: &str) -> Option<Self> {
         let short = |text: &str| blake3::hash(text.as_bytes()).to_hex()[..16].to_owned();
@@ -37,7 +37,7 @@ impl WalSpool {
         fs::rename(&own, to).is_ok() || fs::copy(&own, to).is_ok() && fs::remove_file(&own).is_ok()
     }
 
-    /// Removes what no server has asked for. False if the directory cannot be used.
+    /// Removes prefetched files that no server requested. False if the directory cannot be used.
     fn clear(&self) -> bool {
         let _ = self.0.parent().map(fs::remove_dir_all);
         create_private_dir(&self.0).is_ok()
@@ -53,7 +53,7 @@ pub fn fetch(
     spool: Option<&WalSpool>,
 ) -> Result<bool, WalError> {
     let not_log =
-        || WalError::NotWalFile { path: name.to_owned(), why: "the server gives no file this name" };
+        || WalError::NotWalFile { path: name.to_owned(), why: "PostgreSQL does not use this file name" };
     let file = WalFile::parse(name).ok_or_else(not_log)?;
     let listed = reader.repository.client().list(&folder_of(system, name))?;
     let folder: Vec<WalObject> = listed.iter().filter_map(|meta| WalObject::parse(&meta.key)).collect();
@@ -106,7 +106,7 @@ fn confirm_missing(
     }
     if client.store().replicas().is_some_and(|replicas| replicas.set().is_incomplete()) {
         let why =
-            format!("no answer from {}, which may have it", client.unreachable_replicas().join(", ")).into();
+            format!("no response from {}, which may have it", client.unreachable_replicas().join(", ")).into();
         let (location, key) = (client.location(), name.to_owned());
         return Err(StoreError::Quorum { location, key, action: "look for", why }.into());
     }

@@ -10,7 +10,7 @@ use crate::repo::wal::tablespace::MaskedRecords;
 pub struct ReplayNeeds {
     /// Each change of limits, in order.
     pub limits: Vec<ServerLimits>,
-    /// The tablespaces that it creates, with their locations. The server will not see that.
+    /// The tablespaces that it creates, with their locations. These records are hidden from the server.
     pub tablespaces: Vec<(u32, Vec<u8>)>,
     pub has_custom_records: bool,
 }
@@ -18,7 +18,7 @@ pub struct ReplayNeeds {
 /// Follows consecutive segments.
 pub struct ReplayInspector {
     scanner: WalScanner,
-    /// The records between these are replayed.
+    /// The records between `from` and `to` are replayed.
     from: Lsn,
     to: Lsn,
     pub masked: MaskedRecords,

@@ -13,7 +13,7 @@ use crate::repo::wal::target::format_exact;
 #[derive(Clone, Debug)]
 pub(crate) struct RivalTimeline<'a> {
     pub line: &'a TimelinePath,
-    /// Its last transaction in a segment of its own. In the segment of the fork, that may be one that both have.
+    /// Its last transaction in a segment after the fork. A transaction in the fork's segment may belong to both timelines.
     pub last: Option<Timestamp>,
     /// True if it may be the one that is meant.
     pub is_candidate: bool,
@@ -27,7 +27,7 @@ pub fn newest<'a>(log: &'a WalArchive, bases: &[BackupSpan]) -> Option<&'a Timel
     })
 }
 
-/// The timelines that somebody who recovers `chosen` should know of.
+/// The timelines to mention to a user who recovers `chosen`.
 pub(crate) fn rivals<'a>(
     log: &'a WalArchive,
     chosen: &TimelinePath,
@@ -69,13 +69,13 @@ impl RivalTimeline<'_> {
         )
     }
 
-    /// What a recovery of `chosen` leaves out.
+    /// A note that a recovery of `chosen` omits this timeline.
     pub(crate) fn remark(&self, chosen: &TimelinePath) -> String {
         let (own, other) = (chosen.timeline, self.line.timeline);
         let until = self
             .last
             .map(|last| format!(", with transactions until {}", format_exact(last)))
             .unwrap_or_default();
-        format!("this follows timeline {own}; the WAL also has timeline {other}{until}: `--timeline {other}`")
+        format!("recovery follows timeline {own}; the WAL also has timeline {other}{until}: use `--timeline {other}` for it")
     }
 }

@@ -1,4 +1,4 @@
-//! Reads WAL state that a repository listing cannot show from the files of a local server.
+//! Reads WAL state from the files of a local server, where a repository listing cannot show it.
 
 use std::fs;
 use std::io::Read as _;

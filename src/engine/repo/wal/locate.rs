@@ -1,6 +1,6 @@
 //! Turns the target of a recovery into a base backup, a timeline, and the record at which to stop.
 //!
-//! The keys of the segments say roughly where a target lies; the few segments there are then read. A target that the
+//! The keys of the segments give the approximate position of a target; the few segments there are then read. A target that the
 //! WAL does not clearly reach is refused.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ use crate::repo::wal::records::{WalRecord, WalRecordKind, WalScanner};
 use crate::repo::wal::stream::{self, ReplayRange};
 use crate::repo::wal::target::{RecoveryTarget, format_exact};
 
-/// The most restore points that a message lists.
+/// Maximum number of restore points listed in a message.
 const NAMED_MAX: usize = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub struct StopPoint {
     /// The last transaction that is replayed; `None` if the WAL has none after the base backup.
     pub last: Option<WalCommit>,
     pub segments: u64,
-    /// What else the WAL has that the user may have meant.
+    /// Notes about other targets in the WAL that the user may have meant.
     pub remarks: Vec<String>,
     /// The latest time that the recovered server has seen.
     moment: Timestamp,
@@ -114,7 +114,7 @@ impl<'b> TargetSearch<'_, 'b> {
         for mut rival in latest::rivals(self.log, chosen, &spans(self.bases)) {
             let fork = chosen.fork(rival.line).unwrap_or_default();
             let number = fork.0 >> self.log.size_bits;
-            // The key of the segment with the fork does not tell on which side of it the commits lie.
+            // The key of the fork's segment does not show whether its commits precede or follow the fork.
             if rival.is_candidate && self.log.last_commit_before(rival.line, number + 1) >= rival.last {
                 rival.is_candidate = false;
                 self.scan(rival.line, number..=number, |record| {
@@ -142,21 +142,21 @@ impl<'b> TargetSearch<'_, 'b> {
         let found = on_line.rfind(|base| fits(base));
         if let Some(base) = found.filter(|base| base.is_apart) {
             return Err(WalError::NoBase(format!(
-                "another server has written the WAL where the base backup in snapshot {} lies, so that can be \
-                 restored only as it is, without --at",
+                "another server wrote the WAL at the position of the base backup in snapshot {}, so that backup can \
+                 only be restored as it is, without --at",
                 base.snapshot.id.short()
             )));
         }
         found.copied().ok_or_else(|| {
             WalError::NoBase(match oldest {
                 Some(base) => format!(
-                    "the target lies before the base backup in snapshot {}, which reaches back to {} ({})",
+                    "the target is before the base backup in snapshot {}, whose earliest recovery point is {} ({})",
                     base.snapshot.id.short(),
                     format_exact(base.finished),
                     base.end
                 ),
                 None => format!(
-                    "timeline {} was begun before the base backup, or after another; take an older \
+                    "timeline {} forked before the base backup, or from another timeline; use an older \
                      snapshot, or another --timeline",
                     line.timeline
                 ),
@@ -190,7 +190,7 @@ impl<'b> TargetSearch<'_, 'b> {
         let line = fitting.max_by_key(|line| self.log.last_commit(line)).unwrap_or(&lines[0]);
         let base = self.base(line, |_| true)?;
         self.ensure_end_not_lost(line, &base)?;
-        // A drill must not pass because its moment happens to lie before a gap, or before damage.
+        // A drill must not pass because its random target happens to be before a gap, or before damage.
         if let Some((last, ..)) = self.log.segments_on(line, self.first_segment(&base)).last() {
             let chain = self.log.contiguous_segments(line, self.first_segment(&base)..=*last)?;
             stream::read_in_order(self.reader, &chain, self.interrupt, |_, _| Ok(true))?;
@@ -219,7 +219,7 @@ impl<'b> TargetSearch<'_, 'b> {
             let all: Vec<String> = writers.keys().map(u32::to_string).collect();
             let all = all.join(" and ");
             return Err(WalError::UnresolvedTarget(format!(
-                "timelines {all} have {position}: choose with --timeline"
+                "timelines {all} contain {position}: choose one with --timeline"
             )));
         }
         Ok(writers.into_values().next())
@@ -260,8 +260,8 @@ impl<'b> TargetSearch<'_, 'b> {
         match lines.iter().find(has_more) {
             None => Ok((base, stop)),
             Some(other) => Err(WalError::UnresolvedTarget(format!(
-                "timeline {0} has transactions before that time, and none after it, that timeline {1} has \
-                 not; choose `--timeline {0} --at latest`, or `--timeline {1}`",
+                "timeline {0} has transactions before that time that timeline {1} lacks, and none after that \
+                 time; choose `--timeline {0} --at latest`, or `--timeline {1}`",
                 other.timeline, line.timeline
             ))),
         }
@@ -280,10 +280,11 @@ impl<'b> TargetSearch<'_, 'b> {
             .map(|one| one.end.segment_before(self.log.size_bits).max(along.last().map_or(0, |last| last.0)));
         let Some(last) = later.or(quiet) else {
             let last =
-                self.log.last_commit(line).map(|last| format!("; its last one is of {}", format_exact(last)));
+                self.log.last_commit(line).map(|last| format!("; its last transaction is at {}", format_exact(last)));
             return Err(WalError::TargetBeyondEnd(format!(
-                "the WAL has no transaction after {}, so it may lack some before{}; `--at latest` takes all \
-                 that it has. If the server still runs, give it one: `SELECT txid_current()`, and then `SELECT pg_switch_wal()`",
+                "the WAL has no transaction after {}, so earlier ones may be missing too{}; `--at latest` replays all \
+                 archived WAL. If the server is still running, archive a new transaction: `SELECT txid_current()`, and \
+                 then `SELECT pg_switch_wal()`",
                 format_exact(time),
                 last.unwrap_or_default()
             )));
@@ -298,7 +299,7 @@ impl<'b> TargetSearch<'_, 'b> {
             (stop, None) if later.is_none() => Ok((base, stop)),
             (stop, Some(next)) if next >= base.end => Ok((base, stop)),
             _ => Err(WalError::NoBase(format!(
-                "the base backup in snapshot {} holds a transaction of after {}, so a clock was set; take an \
+                "the base backup in snapshot {} contains a transaction later than {}, so a clock was changed; use an \
                  older snapshot",
                 base.snapshot.id.short(),
                 format_exact(time)
@@ -355,7 +356,7 @@ impl<'b> TargetSearch<'_, 'b> {
     /// where that record begins. Times are not quite in WAL order, so a record of two-phase commit is not past the
     /// target if a commit that is wanted follows it.
     ///
-    /// A record for which `is_past` has no answer is replayed only if a wanted one follows it: `DROP DATABASE` and
+    /// A record for which `is_past` returns `None` is replayed only if a wanted one follows it: `DROP DATABASE` and
     /// `setval` take effect before their commit, in records that have no time.
     fn find_stop(
         &self,
@@ -366,8 +367,8 @@ impl<'b> TargetSearch<'_, 'b> {
     ) -> Result<(StopPoint, Option<Lsn>), WalError> {
         let first = self.first_segment(base);
         let chain = self.log.contiguous_segments(line, first..=last)?;
-        // The last transaction lies in the last segment, or in the one with commits before it; and that may
-        // begin with the rest of a commit, which its key does not tell.
+        // The last transaction is in the last segment, or in the last earlier segment with commits. That segment may
+        // begin with the rest of a commit record, which its key does not show.
         let earlier = &chain[..chain.len().saturating_sub(1)];
         let busy = earlier.iter().rposition(|stored| stored.last_commit().is_some());
         let from = first + busy.unwrap_or(0).saturating_sub(1) as u64;

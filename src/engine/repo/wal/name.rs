@@ -130,11 +130,11 @@ pub(crate) fn folder_of(system: u64, name: &str) -> String {
     format!("{PREFIX}{system}/{folder}/")
 }
 
-/// What the key of a segment tells about its contents.
+/// The facts about a segment's contents that are encoded in its key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SegmentSummary {
     pub size_bits: u32,
-    /// The latest time among the commits that lie wholly in the segment.
+    /// The latest time among the commits that are entirely within the segment.
     pub last_commit: Option<Timestamp>,
     /// True if a restore point begins in the segment, or may.
     pub has_restore_point: bool,
@@ -150,14 +150,14 @@ pub struct WalObject {
     pub system: u64,
     pub name: String,
     pub file: WalFile,
-    /// The beginning of the keyed hash of the contents.
+    /// A prefix of the keyed hash of the contents.
     pub digest: [u8; 16],
     /// Only for a segment.
     pub summary: Option<SegmentSummary>,
 }
 
 impl WalObject {
-    /// A `copy` above 1 takes the place of a damaged object, which a writer cannot replace.
+    /// A `copy` above 1 supersedes a damaged object, which a writer cannot overwrite.
     pub(crate) fn key_for(
         system: u64,
         name: &str,
@@ -208,7 +208,7 @@ impl WalObject {
     }
 }
 
-/// The time that lies `micros` microseconds after the beginning of 1970.
+/// Converts microseconds since the Unix epoch to a timestamp.
 pub(crate) fn from_micros(micros: i64) -> Timestamp {
     Timestamp { seconds: micros.div_euclid(1_000_000), nanos: micros.rem_euclid(1_000_000) as u32 * 1000 }
 }

@@ -31,7 +31,7 @@ use crate::sys::parallel;
 
 const SCHEMA: &str = "lifeboat.wal/1";
 const SIGN_CONTEXT: &str = "wal";
-/// The largest segment.
+/// Maximum size of a segment.
 pub const FILE_MAX_BYTES: u64 = 1 << 30;
 pub(crate) const OBJECT_MAX_BYTES: u64 = FILE_MAX_BYTES + (FILE_MAX_BYTES >> 3);
 /// Uncompressed bytes per frame. Frames are compressed in parallel.
@@ -83,7 +83,7 @@ pub(crate) fn has_auth_mark(
 }
 
 impl PlainWalFile {
-    /// `system` is asked only for files that do not name their cluster.
+    /// `system` is called only for files that do not identify their cluster.
     pub(crate) fn new(
         keyring: &Keyring,
         name: &str,
@@ -91,13 +91,13 @@ impl PlainWalFile {
         system: impl FnOnce() -> Result<u64, WalError>,
     ) -> Result<Self, WalError> {
         let not_log = |why| WalError::NotWalFile { path: name.to_owned(), why };
-        let file = WalFile::parse(name).ok_or_else(|| not_log("the server gives no file this name"))?;
+        let file = WalFile::parse(name).ok_or_else(|| not_log("PostgreSQL does not use this file name"))?;
         let (system, summary) = match file {
             WalFile::Segment(place) => {
                 let header =
-                    WalSegmentHeader::of(&contents).ok_or_else(|| not_log("it is not a whole segment"))?;
+                    WalSegmentHeader::of(&contents).ok_or_else(|| not_log("it is not a complete segment"))?;
                 if place.number(header.size_bits) != header.start.0 >> header.size_bits {
-                    return Err(not_log("it holds another part of the WAL than its name says"));
+                    return Err(not_log("its WAL position does not match its name"));
                 }
                 (header.system, Some(summarise(&contents, &header)))
             }
@@ -142,7 +142,7 @@ impl PlainWalFile {
         Ok(plain)
     }
 
-    /// The object, from what [`PlainWalFile::pack`] has made.
+    /// Encrypts the output of [`PlainWalFile::pack`] into the stored object.
     pub(crate) fn seal(
         &self,
         keyring: &Keyring,
@@ -165,7 +165,7 @@ pub(crate) fn identities(keyring: &Keyring, file: WalFile) -> Result<&[Identity]
     }
 }
 
-/// The file in `object`, and who signed it; or what is wrong with it.
+/// Returns the file in `object` and its signer, or a description of the damage.
 pub(crate) fn open(
     keyring: &Keyring,
     identities: &[Identity],
@@ -185,7 +185,7 @@ pub(crate) fn open(
     let contents = zstd::bulk::decompress(&plain, signed.bytes as usize)
         .map_err(|error| chain(&CompressError::Decompress(error)))?;
     if hex::encode(&digest(keyring, &contents)) != signed.digest {
-        return Err("its contents are not those that were signed".into());
+        return Err("its contents do not match its signature".into());
     }
     Ok((contents, signer))
 }
@@ -221,7 +221,7 @@ pub(crate) fn read(repository: &Repository, stored: &WalObject) -> Result<(Vec<u
         }
         Err(VerifiedReadError::Store(error)) => Err(error.into()),
         Err(VerifiedReadError::Damaged(what)) => {
-            // To a key from before a rotation, all that is newer looks damaged.
+            // With a key from before a rotation, every newer object looks damaged.
             keyring.require_newest_keys()?;
             Err(WalError::Damaged { key: key.to_string(), what })
         }

@@ -22,10 +22,10 @@ use crate::repo::wal::upload::{PushStats, WalUploader};
 use crate::sys::file::{create_private_dir, read_bounded};
 use crate::sys::{parallel, process};
 
-/// The most files, and the most bytes, of one call.
+/// Maximum number of files and bytes stored by one call.
 const BATCH_MAX: u64 = 64;
 const BATCH_MAX_BYTES: u64 = 1 << 30;
-/// The most files, and the most bytes, that are in memory at once.
+/// Maximum number of files and bytes in memory at once.
 const AT_ONCE_MAX: u64 = 16;
 const AT_ONCE_MAX_BYTES: u64 = 128 << 20;
 
@@ -58,13 +58,13 @@ impl PushReceipts {
         Some(self.dir.join(&hash.to_hex()[..32]))
     }
 
-    /// True if `file` has a receipt, which is used up by this.
+    /// True if `file` has a receipt, which this call consumes.
     pub fn take(&self, file: &Path) -> bool {
         self.path(file).is_some_and(|receipt| fs::remove_file(receipt).is_ok())
     }
 }
 
-/// Stores the file at `path`, and with `receipts` those that wait beside it. Succeeds only once that file is
+/// Stores the file at `path`, and with `receipts` also the other queued files. Succeeds only once that file is
 /// durable in the repository; a failure of the others is left to their own calls.
 pub fn push(
     (repository, config): (&Repository, ConfigOrigin),

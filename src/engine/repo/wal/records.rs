@@ -16,7 +16,7 @@ const CONTINUES: u16 = 1;
 const IS_LONG: u16 = 2;
 /// The length of the record of a restore point: header, length of the data, time and name.
 const POINT_BYTES: usize = RECORD_HEADER_BYTES + 2 + 8 + 64;
-/// As much of a record as is ever looked at: enough for the longest path of a tablespace.
+/// Maximum bytes of a record that are inspected: enough for the longest path of a tablespace.
 const HEAD_BYTES: usize = 1152;
 /// Resource managers from this number on belong to extensions.
 const CUSTOM_MANAGERS: u8 = 128;
@@ -73,7 +73,7 @@ pub enum WalRecordKind {
     Prepared {
         time: Timestamp,
     },
-    /// A tablespace is created. `location` is empty for one that lies in `pg_tblspc` itself.
+    /// A tablespace is created. `location` is empty for one located in `pg_tblspc` itself.
     Tablespace {
         oid: u32,
         location: Vec<u8>,
@@ -130,7 +130,7 @@ impl WalScanner {
         }
     }
 
-    /// Where the record begins that the last segment ends in, if it creates a tablespace.
+    /// The start of the incomplete record at the end of the last segment, if it creates a tablespace.
     pub(crate) fn unfinished_tablespace(&self) -> Option<Lsn> {
         let is_creation = |head: &[u8]| matches!(head.get(16..18), Some([info, 5]) if info & 0xF0 == 0);
         self.open.as_ref().filter(|open| is_creation(&open.head)).map(|open| open.start)
@@ -217,7 +217,7 @@ fn data_of(head: &[u8]) -> Option<&[u8]> {
         match *rest.first()? {
             255 => return rest.get(2..),
             254 => return rest.get(5..),
-            // The origin of a replicated change, and the transaction above this one.
+            // The origin of a replicated change, and the top-level transaction id.
             253 => rest = rest.get(3..)?,
             252 => rest = rest.get(5..)?,
             _ => return None,
@@ -225,7 +225,7 @@ fn data_of(head: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// What can be known of a segment without its neighbours.
+/// Summarises a segment without reading its neighbours.
 pub fn summarise(segment: &[u8], header: &WalSegmentHeader) -> SegmentSummary {
     let mut summary = SegmentSummary { size_bits: header.size_bits, ..SegmentSummary::default() };
     let mut scanner = WalScanner::default();

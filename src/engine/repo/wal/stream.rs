@@ -19,7 +19,7 @@ use crate::repo::wal::error::WalError;
 use crate::repo::wal::name::{Lsn, WalFile, WalObject};
 use crate::repo::wal::records::{WalRecordKind, WalScanner};
 
-/// The most files, and the most bytes, that are fetched ahead.
+/// Maximum number of files and bytes to prefetch.
 const AHEAD_MAX: usize = 16;
 const AHEAD_MAX_BYTES: usize = 256 << 20;
 /// A local directory has low latency, so more read-ahead would only cost memory.
@@ -31,7 +31,7 @@ const BLOCK_BYTES: usize = 1 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplayRange {
-    /// As text, because other readers of JSON round such a number.
+    /// Serialised as a string, because other JSON parsers round numbers this large.
     #[serde(with = "as_text")]
     pub system: u64,
     pub timeline: u32,
@@ -56,13 +56,13 @@ mod as_text {
 }
 
 impl ReplayRange {
-    /// The segments that the base backup does not have whole; none if nothing is to be replayed.
+    /// The segments that the base backup does not contain completely; none if nothing is to be replayed.
     pub(crate) fn numbers(&self, size_bits: u32) -> RangeInclusive<u64> {
         let last = self.to.segment_before(size_bits);
         (if self.to > self.from { self.from.segment_before(size_bits) } else { last + 1 })..=last
     }
 
-    /// The histories and the segments; fails unless the chain is whole.
+    /// The histories and the segments; fails unless the chain is complete.
     pub fn files<'a>(
         &self,
         log: &'a WalArchive,
@@ -114,7 +114,7 @@ pub fn read_in_order(
 }
 
 /// Calls `body` with the stream of the range. If a file cannot be read, the stream ends early, which its reader must
-/// take for a failure; the reason is returned in place of the result.
+/// treat as a failure; the reason is returned in place of the result.
 pub fn with_stream<T>(
     reader: &WalReader<'_>,
     range: &ReplayRange,

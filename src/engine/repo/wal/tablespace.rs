@@ -2,7 +2,7 @@
 //!
 //! The record of `CREATE TABLESPACE` has an absolute path. A server that replays it takes over whatever is there, which
 //! may be the files of the original; version 12 deletes them first. No setting prevents that. So the record is turned
-//! into a no-op, and the caller makes the tablespace's link itself.
+//! into a no-op, and the caller creates the tablespace's link itself.
 //!
 //! Only the record's kind and checksum change. They share eight aligned bytes, which no page divides, and the
 //! checksum is linear, so the change is the same for every record and undoes itself.
@@ -13,7 +13,7 @@ use crate::repo::wal::control::crc32c;
 use crate::repo::wal::name::Lsn;
 use crate::repo::wal::records::WalSegmentHeader;
 
-/// Where the kind lies in a record: its flags, then its resource manager.
+/// Offset of the kind in a record: its flags, then its resource manager.
 const KIND_AT: u64 = 16;
 const CREATION: [u8; 2] = [0x00, 5];
 const NOOP: [u8; 2] = [0x20, 0];
@@ -32,7 +32,7 @@ impl MaskedRecords {
         self.0.is_empty()
     }
 
-    /// Hides those in `segment`; returns whether there were any.
+    /// Masks the records in `segment`; returns whether there were any.
     pub fn mask(&self, segment: &mut [u8]) -> bool {
         self.change(segment, CREATION)
     }

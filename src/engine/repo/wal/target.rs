@@ -24,12 +24,12 @@ pub enum RecoveryTarget {
 }
 
 impl RecoveryTarget {
-    /// A time means its very beginning, so that `14:07` holds nothing of that minute.
+    /// A time means the start of its period, so `14:07` includes no transactions from that minute.
     pub fn parse(text: &str, now: Timestamp) -> Result<Self, String> {
         let text = text.trim();
         let point = |name: &str| match name.len() {
             1..=POINT_MAX_BYTES => Ok(RecoveryTarget::RestorePoint(name.to_owned())),
-            _ => Err(format!("the name of a restore point has 1 to {POINT_MAX_BYTES} bytes")),
+            _ => Err(format!("the name of a restore point must be 1 to {POINT_MAX_BYTES} bytes long")),
         };
         if let Some(name) = text.strip_prefix("point:") {
             return point(name);
@@ -40,7 +40,7 @@ impl RecoveryTarget {
             (_, Ok(position), _) => Ok(RecoveryTarget::Position(position)),
             (.., Ok(time)) => Ok(RecoveryTarget::Time(time.first)),
             (.., Err(why)) if text.contains([':', ' ']) || text.starts_with(|c: char| c.is_ascii_digit()) => {
-                Err(format!("{why}; write point:NAME for a restore point of such a name"))
+                Err(format!("{why}; write point:NAME for a restore point with this name"))
             }
             _ => point(text),
         }

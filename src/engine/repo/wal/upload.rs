@@ -1,6 +1,6 @@
 //! Adds a file to the WAL archive, taking into account what is already stored under its name.
 //!
-//! Other contents under that name mean that two servers write one timeline, and the second must be stopped. But a
+//! Different contents under that name mean that two servers write one timeline, and the second must be stopped. But a
 //! forged object must not block archiving, and a damaged one must be replaceable by an intact one.
 
 use crate::repo::keys::keyring::Keyring;
@@ -16,7 +16,7 @@ use crate::store::key::ObjectKey;
 /// How many earlier files are checked to find out whether this WAL's objects have authentication marks.
 const MARK_SAMPLES: usize = 4;
 
-/// What was stored.
+/// Counts of the stored WAL.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PushStats {
     /// The files that were new to the repository.
@@ -37,10 +37,10 @@ pub(crate) enum WalDestination {
     Free(ObjectKey),
 }
 
-/// What the repository has in the folders that are written to.
+/// Uploads WAL files, given a listing of the destination folders.
 pub(crate) struct WalUploader {
     pub files: Vec<(WalObject, ObjectMeta)>,
-    /// Has the current recipients.
+    /// A keyring with the current recipients.
     pub keyring: Keyring,
 }
 

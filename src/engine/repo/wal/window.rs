@@ -1,6 +1,6 @@
 //! The recovery window: the WAL and base backups that it needs, and the period that can be recovered.
 //!
-//! A base backup records the window that its job asks for, so whoever prunes knows it. The window ends at the
+//! A base backup records the window that its job requires, so any machine that prunes knows it. The window ends at the
 //! newest base backup, not at the present: neither a wrong clock nor a job that has stopped can shrink it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +17,7 @@ use crate::store::ObjectMeta;
 /// Segments are stored in parallel, so a gap younger than this may still be filled.
 const SETTLING_SECONDS: i64 = 600;
 
-/// When the window of `bases`, given oldest first, begins; `None` if they name none, and all is kept.
+/// When the window of `bases`, given oldest first, begins; `None` if they specify no window, so everything is kept.
 fn begin(bases: &[BackupSpan], now: Timestamp) -> Option<Timestamp> {
     let newest = bases.last()?;
     Some(newest.finished.min(now).minus(newest.window?))
@@ -32,7 +32,7 @@ fn in_use(bases: impl Iterator<Item = BackupSpan>, begin: Option<Timestamp>) -> 
 }
 
 /// The snapshots of one job that `forget` has to keep: the base backup at which the window begins, and the
-/// first of each day since, each of which takes that place in its turn.
+/// first of each day since, each of which will later become the start of the window.
 pub(crate) fn anchors(snapshots: &[Snapshot], now: Timestamp) -> BTreeSet<SnapshotId> {
     let mut dumps: BTreeMap<&str, Vec<BaseBackup<'_>>> = BTreeMap::new();
     for base in BaseBackup::all(snapshots) {
@@ -93,7 +93,7 @@ pub(crate) fn starting_snapshots<'a>(
     all.iter().filter(|base| used.contains(&base.span)).map(|base| base.snapshot.id).collect()
 }
 
-/// What the windows of `bases` need of `log`.
+/// The timelines of `log` that the windows of `bases` need.
 pub fn needed<'a>(log: &'a WalArchive, bases: &[BackupSpan], now: Timestamp) -> Vec<NeededTimeline<'a>> {
     let mut needed = Vec::new();
     for bases in &windows(bases, log.system) {
@@ -114,8 +114,8 @@ pub fn needed<'a>(log: &'a WalArchive, bases: &[BackupSpan], now: Timestamp) -> 
     needed
 }
 
-/// The files of `log` that no window needs. None while there is no base backup, or any doubt about the
-/// timelines; and never a history.
+/// The files of `log` that no window needs. Empty if there is no base backup, or if the timelines are uncertain.
+/// Never includes a history file.
 pub(crate) fn expired<'a>(
     log: &'a WalArchive,
     bases: &[BackupSpan],
@@ -153,7 +153,7 @@ pub struct RecoveryCoverage {
     pub until: Option<Timestamp>,
     /// Each gap within the window, and whether a newer base backup starts after it.
     pub gaps: Vec<(WalGap, bool)>,
-    /// Another timeline that may be the one in use, so that `latest` has to ask.
+    /// Another timeline that may be the one in use, which makes `latest` ambiguous.
     pub rival: Option<u32>,
 }
 

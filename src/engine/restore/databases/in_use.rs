@@ -4,8 +4,8 @@
 //! mixes old and new, and everything is lost when it stops. Replacing other open files, such as logs, does no
 //! harm.
 //!
-//! Asking every process for its open files is slow on a busy host. So only servers are asked, unless a SQLite file
-//! is at stake, and a restore into a new directory usually looks at no process at all.
+//! Listing the open files of every process is slow on a busy host. So only servers are inspected, unless a SQLite
+//! file is affected, and a restore into a new directory usually inspects no process at all.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};

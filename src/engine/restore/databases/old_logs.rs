@@ -55,7 +55,7 @@ pub(crate) fn find(plan: &RestorePlan) -> Vec<DatabaseInUse> {
     logs.retain(|_, main| restored.contains(main));
     let describe = |(log, main): (Vec<u8>, Vec<u8>)| {
         let what = format!(
-            "{} may have the newest changes of a database, and would be applied to the restored file",
+            "{} may contain the newest changes of a database, and would be applied to the restored file",
             show_path(&at_target(&plan.target, &log))
         );
         let file = plan.target.join(OsStr::from_bytes(main.strip_prefix(b"/").unwrap_or(&main)));
@@ -65,7 +65,7 @@ pub(crate) fn find(plan: &RestorePlan) -> Vec<DatabaseInUse> {
                 shell(&file.to_string_lossy())
             )
         } else {
-            "its database is gone; keep the log in another directory".into()
+            "its database is missing; move the log to another directory".into()
         };
         let [below, log] = [main, log].map(path_of);
         DatabaseInUse { paths: vec![below.clone(), log], below, what, hint: next }

@@ -26,14 +26,14 @@ const COMPRESSORS: [(&[u8], &str); 5] = [
     (b"\x04\x22\x4d\x18", "lz4"),
     (b"BZh91AY&SY", "bzip2"),
 ];
-/// Files that are no image at all.
+/// File formats that are not disk images.
 const OTHERS: [(&[u8], &str); 4] = [
     (b"PK\x03\x04", "a zip archive"),
     (b"7z\xbc\xaf\x27\x1c", "a 7z archive"),
     (b"SQLite format 3\0", "a SQLite database"),
-    (b"PGDMP", "a dump of PostgreSQL"),
+    (b"PGDMP", "a PostgreSQL dump"),
 ];
-/// A file up to this size is a copy of a partition table and a boot loader, and not meant to have the partitions.
+/// A file up to this size contains only a partition table and boot loader; the partitions are not expected in it.
 const TABLE_ALONE_BYTES: u64 = 2 << 20;
 
 type ImageHead = [u8; HEAD_BYTES];
@@ -64,8 +64,8 @@ pub(super) fn incompatibility(entry: &TreeEntry, head: &ImageHead, device: &Bloc
     }
     let (what, own) = sector_mismatch(head, entry.size, recorded, sector)?;
     Some(format!(
-        "the {what} in the snapshot is made for sectors of {own} bytes, and this device has sectors of {sector}; take \
-         one with sectors of {own}, or copy the files (`lifeboat man disks`)"
+        "the {what} in the snapshot requires {own}-byte sectors, but this device has {sector}-byte sectors; use \
+         a device with {own}-byte sectors, or copy the files (`lifeboat man disks`)"
     ))
 }
 
@@ -82,7 +82,7 @@ fn container_format(head: &ImageHead) -> Option<String> {
         ));
     }
     let (_, name) = COMPRESSORS.iter().find(|(magic, _)| has_magic(head, 0, magic))?;
-    Some(format!("the file is compressed; pass what `lifeboat cat` prints through `{name} -d` to the device"))
+    Some(format!("the file is compressed; pipe `lifeboat cat` through `{name} -d` to the device"))
 }
 
 fn non_image(head: &ImageHead, size: u64) -> Option<String> {
@@ -94,7 +94,7 @@ fn non_image(head: &ImageHead, size: u64) -> Option<String> {
         None if is_text && begin.contains(&b'\n') && !size.is_multiple_of(512) => "text",
         None => return None,
     };
-    Some(format!("the file is {what}, and no image of a disk; restore it with --target"))
+    Some(format!("the file is {what}, not a disk image; restore it with --target"))
 }
 
 fn truncation(head: &ImageHead, size: u64) -> Option<String> {
@@ -115,7 +115,7 @@ fn truncation(head: &ImageHead, size: u64) -> Option<String> {
         return None;
     };
     (size > TABLE_ALONE_BYTES && end > size)
-        .then(|| format!("the image is cut short: it has {size} bytes, and its contents reach to {end}"))
+        .then(|| format!("the image is truncated: it has {size} bytes, but its contents end at {end}"))
 }
 
 /// The structure in an image of `size` bytes that is incompatible with `sector`-byte sectors, and the sector size that
@@ -132,7 +132,7 @@ fn sector_mismatch(
         return (!is_gpt(&sector)).then_some((TABLE, own));
     }
     if let Some(end) = dos_end(head) {
-        // A DOS table does not name its unit, but must fit into its disk.
+        // A DOS table does not record its sector size, but must fit into its disk.
         let own = recorded.or((end * sector > size && end * 512 <= size).then_some(512))?;
         return (own != sector).then_some((TABLE, own));
     }

@@ -32,7 +32,7 @@ pub(super) fn open(
     if let Some(file) = &seen.backing_file {
         guards.protected.check_file(file)?;
         if MountTable::read()?.containing(file).is_some_and(|mount| mount.source == OWN_SOURCE) {
-            return refuse("it shows a file of a mounted snapshot".into());
+            return refuse("it is backed by a file in a mounted snapshot".into());
         }
     }
     if seen.is_read_only {

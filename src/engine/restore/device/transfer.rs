@@ -191,7 +191,7 @@ impl DeviceTarget<'_> {
         numbers: &[usize],
         progress: DeviceProgress<'_>,
     ) -> Result<Vec<(usize, String)>, DeviceError> {
-        // Neighbours are written together, for the kernel has to read every page that a write covers in part.
+        // Write adjacent chunks together, because the kernel must read every page that a write covers only in part.
         let (mut lost, mut run, mut end) = (Vec::new(), buffer_pool::take(2 * BATCH_BYTES as usize), 0);
         for (number, fetched) in numbers.iter().copied().zip(self.fetch(numbers)?) {
             let id = &self.extents.ids()[number];

@@ -55,7 +55,7 @@ impl<'r> FileWriter<'r> {
     pub(crate) fn new(run: &'r RestoreRun<'r>) -> Result<Self, SourceError> {
         let decompressor = Decompressor::new().map_err(|error| SourceError {
             kind: ErrorKind::Failed,
-            what: "zstd cannot be set up".into(),
+            what: "cannot initialise zstd".into(),
             source: Some(Box::new(error)),
         })?;
         // Untouched memory costs nothing, whereas growing leaves the old buffer behind.
@@ -372,11 +372,11 @@ impl RestoreRun<'_> {
                 let incomplete = name_incomplete(&path);
                 let renamed = dir.rename(items.name(number), dir, &incomplete, true);
                 let fate = match renamed {
-                    Ok(()) => format!("is now called {}", show_path(&incomplete)),
-                    Err(_) => "its old contents are gone".to_owned(),
+                    Ok(()) => format!("was renamed to {}", show_path(&incomplete)),
+                    Err(_) => "its old contents are lost".to_owned(),
                 };
                 self.warn_text(format!(
-                    "{} was only updated in part, and {fate}",
+                    "{} was only partly updated, and {fate}",
                     show_path(&self.path(number))
                 ));
                 renamed

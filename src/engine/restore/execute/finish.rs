@@ -98,7 +98,7 @@ impl<'a> RestoreRun<'a> {
         if is_wider && !self.warned_about_modes.swap(true, Ordering::Relaxed) {
             let path = show_path(&self.path(number));
             self.warn_text(format!(
-                "the file system of {path} does not keep permissions: its mode is {found:o}, not {wanted:o}"
+                "the file system of {path} does not preserve permissions: its mode is {found:o}, not {wanted:o}"
             ));
         }
     }

@@ -198,7 +198,7 @@ impl RestoreRun<'_> {
                 || matches!(items.get(first).action, EntryAction::Lost | EntryAction::Refuse)
             {
                 let damage = items.get(first).action == EntryAction::Lost || self.is_damage(first);
-                self.fail_text(number, "the file that it is a hard link to was not restored".into(), damage);
+                self.fail_text(number, "its hard link target was not restored".into(), damage);
                 continue;
             }
             match self.make_link(&mut dirs, number, first) {
@@ -215,7 +215,7 @@ impl RestoreRun<'_> {
         let from = dirs.get(items.get(first).parent)?;
         let dir = dirs.get(items.get(number).parent)?;
         let (name, first_name) = (items.name(number), items.name(first));
-        // Whatever has the name of a new link was made by this restore, under another spelling.
+        // If a new link's name already exists, this restore created it under another spelling.
         let is_new = items.get(number).action == EntryAction::Create;
         if !is_new && let Some(present) = dir.stat_if_exists(name)? {
             // FUSE may give different files one inode number.

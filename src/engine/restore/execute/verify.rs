@@ -66,8 +66,8 @@ impl RestoreRun<'_> {
         let mut right = (0..items.len()).filter(|number| is_right(*number)).count() as u64;
         for number in (0..items.len()).filter(|number| is_written(*number)) {
             if wrong[number as usize].load(Ordering::Relaxed) {
-                let why = "what was read back differs from what was written: the target's disk is at fault, \
-                           or a program changes the file";
+                let why = "the data read back differs from what was written: the target disk is faulty, \
+                           or another program is changing the file";
                 self.fail_text(number, why.to_owned(), false);
             } else {
                 right += 1;

@@ -40,14 +40,14 @@ impl RestorePlanner<'_> {
         };
         let item = self.draft.items.push(frame.item, entry, EntryAction::Kept)?;
         if loses && is_refused {
-            self.refuse(item, format!("{}; restore this to another place", kind.why()));
+            self.refuse(item, format!("{}; restore this to another location", kind.why()));
         } else if loses {
             self.warn_skipped(kind);
         }
         Ok(true)
     }
 
-    /// Whether the file of the name of `entry` at the target has its contents; `None` if that is unknown.
+    /// Whether the existing file at the target has the same contents as `entry`; `None` if that is unknown.
     fn has_contents(&self, frame: &PlanFrame, entry: &TreeEntry) -> Option<bool> {
         let dir = self.open(frame.existing.as_ref()).ok()??;
         let (file, stat) = dir.open_regular_child(&entry.name).ok()?;
@@ -80,7 +80,7 @@ impl RestorePlanner<'_> {
             return Ok(false);
         }
         let item = self.draft.items.push(frame.item, entry, EntryAction::Refuse)?;
-        self.refuse(item, "it is a link into a repository; restore this to another place");
+        self.refuse(item, "it is a link into a repository; restore this to another location");
         Ok(true)
     }
 
@@ -93,6 +93,6 @@ impl RestorePlanner<'_> {
 
     fn warn_skipped(&mut self, kind: ProtectedKind) {
         let path = self.display_path(&self.path);
-        self.draft.warnings.push(format!("{path} is left as it is: {}", kind.why()));
+        self.draft.warnings.push(format!("{path} is left unchanged: {}", kind.why()));
     }
 }

@@ -13,10 +13,10 @@ use crate::repo::tree::{EntryKind, TreeEntry};
 pub(crate) const CAPABILITY: &[u8] = b"security.capability";
 /// The warning of a restore that withholds something because of the snapshot's key.
 pub const REMOVED_KEY: &str = "the repository no longer has the key that signed this snapshot: devices, \
-    setuid and setgid bits and file capabilities are left out; --trusted restores them";
+    setuid and setgid bits and file capabilities are omitted; pass --trusted to restore them";
 /// Why such a restore reports a file as incomplete.
 pub const STRIPPED: &str = "restored without setuid and setgid bits and capabilities: the key that signed \
-    the snapshot was removed from the repository; --trusted restores them";
+    the snapshot was removed from the repository; pass --trusted to restore them";
 
 /// The user's explicit choices. `None` leaves the decision to the snapshot's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl<'a> AuthorTrust<'a> {
         self.consent.withheld(if is_untrusted { WithholdReason::RemovedKey } else { WithholdReason::No })
     }
 
-    /// What is withheld whoever has signed the snapshot.
+    /// What is withheld regardless of who signed the snapshot.
     pub(in crate::restore) fn declined(&self) -> WithheldFeatures {
         self.consent.withheld(WithholdReason::No)
     }

@@ -32,9 +32,9 @@ pub(crate) fn collisions(dir: &DirHandle, entries: &DirEntryQueue) -> HashSet<Ve
 }
 
 impl RestorePlanner<'_> {
-    /// The names among `listed` that are other spellings of what the snapshot has or left out in the
-    /// directory `parent`; plans to give the former their spelling back. `None` if it cannot be told which
-    /// they are.
+    /// The names in `listed` that are other spellings of entries that the snapshot contains or omitted in the directory
+    /// `parent`. Plans renames to the snapshot's spelling for the entries that it contains. Returns `None` if the names
+    /// cannot be determined.
     pub(in crate::restore) fn plan_case_renames(
         &mut self,
         parent: u32,
@@ -58,12 +58,12 @@ impl RestorePlanner<'_> {
 }
 
 impl RestoreRun<'_> {
-    /// Gives entries the snapshot's spelling. One that keeps its own is still found by it.
+    /// Renames entries to the snapshot's spelling. If a rename fails, the entry is still reachable by that spelling.
     pub(crate) fn apply_case_renames(&self) {
         let mut dirs = self.dirs();
         for CaseRename { parent, listed, wanted } in &self.plan.respellings {
             if let Err(error) = dirs.get(*parent).and_then(|dir| dir.rename_to_alias(listed, wanted)) {
-                self.record_incomplete(*parent, format!("a name keeps another spelling: {}", chain(&error)));
+                self.record_incomplete(*parent, format!("cannot rename an entry to its spelling in the snapshot: {}", chain(&error)));
             }
         }
     }

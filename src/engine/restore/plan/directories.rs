@@ -151,7 +151,7 @@ impl RestorePlanner<'_> {
             let path = self.display_path(&self.path);
             self.draft.warnings.push(format!(
                 "{path} is a link at the target and a directory in the snapshot: the directory replaces \
-                the link, and the link's destination stays as it is"
+                the link, and the link's destination is left unchanged"
             ));
         }
         true
@@ -182,7 +182,7 @@ impl RestorePlanner<'_> {
     ) -> Result<Option<(DirEntryQueue, OmittedEntries)>, RestoreError> {
         let repeats = |frame: &PlanFrame| frame.tree == entry.chunks && !entry.chunks.ids.is_empty();
         let why = if frames.len() >= limits::TREE_DEPTH_MAX {
-            "the snapshot's directories are nested too deep".to_owned()
+            "the snapshot's directories are nested too deeply".to_owned()
         } else if frames.iter().any(repeats) {
             "the directory contains itself: the snapshot was forged".to_owned()
         } else {

@@ -69,7 +69,7 @@ impl RestorePlanner<'_> {
         }
         let Some(respelled) = self.plan_case_renames(item, (&dir, &names), (entries, left_out)) else {
             let path = self.display_path(&self.path);
-            self.warn_not_deleted(&format!("{path} has entries of the snapshot under other spellings"));
+            self.warn_not_deleted(&format!("{path} contains snapshot entries whose names are spelled differently"));
             return Ok(());
         };
         names.retain(|found| is_extraneous(found) && !respelled.contains(&found.name));

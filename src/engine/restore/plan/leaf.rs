@@ -156,12 +156,12 @@ impl RestorePlanner<'_> {
         if names.is_ok_and(|names| names.is_empty()) {
             return None;
         }
-        let why = "a directory that is not empty is in the way";
+        let why = "a non-empty directory is in the way";
         if !self.options.delete {
             return Some(format!("{why}; --delete would remove it"));
         }
         let may_go = self.is_dir_removable(frame, dir, &entry.name);
-        (!may_go).then(|| format!("{why}, and something in it is excluded; move it away"))
+        (!may_go).then(|| format!("{why}, and it contains excluded files; move it away"))
     }
 
     fn action(

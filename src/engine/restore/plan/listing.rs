@@ -1,7 +1,7 @@
 //! The entries of a directory of the snapshot, while it is planned.
 //!
-//! A decoded entry takes 500 bytes, and a directory may have millions. So only the first few thousand are kept
-//! that way. The others wait as lines, in a table that can move to the disk.
+//! A decoded entry takes 500 bytes, and a directory may have millions, so only the first few thousand are kept
+//! decoded. The rest are kept as encoded lines, in a table that can spill to disk.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -54,7 +54,7 @@ impl DirEntryQueue {
             let what = if check_name(&entry.name).is_err() {
                 "an entry with an unsafe name"
             } else if listing.names().next_back().is_some_and(|last| *last >= *entry.name) {
-                "a name twice or out of order"
+                "duplicate or unsorted names"
             } else {
                 return listing.push(entry);
             };

@@ -14,7 +14,7 @@ use crate::base::budget::MemoryBudget;
 use crate::repo::tree::ChunkList;
 use crate::sys::parallel::{self, lock};
 
-/// More would only wait for the walk.
+/// More threads would only wait for the walk.
 const THREADS_MAX: usize = 4;
 /// A longer tree is left to the walk, so that it is in memory only once.
 const TREE_CHUNKS_MAX: usize = 2;

@@ -21,7 +21,7 @@ impl RestorePlanner<'_> {
     pub(in crate::restore) fn load_rules(&mut self) -> Result<(), RestoreError> {
         if self.options.delete {
             let rules = self.source.each_entry(&self.origin.root, &mut |_| Ok(()))?.rules;
-            // They have not applied to what is attached, such as the files of a cluster.
+            // The rules were not applied to attachments, such as the files of a database cluster.
             let has_files = self.sources.iter().any(|source| !source.starts_with("/.lifeboat/"));
             let rules = rules.filter(|_| has_files).unwrap_or_default();
             let wrong = |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));

@@ -292,10 +292,10 @@ impl<'a> RestorePlanner<'a> {
             count => Some(format!("{count} entries may lack attributes that only root can set")),
         };
         let owners = (others && !process::is_root())
-            .then(|| "everything will belong to the user who restores it".to_owned());
+            .then(|| "all restored files will belong to the current user".to_owned());
         let lacks: Vec<String> = owners.into_iter().chain(left_out).collect();
         if !lacks.is_empty() {
-            self.draft.warnings.push(format!("not run as root: {}", lacks.join(", and ")));
+            self.draft.warnings.push(format!("not running as root: {}", lacks.join(", and ")));
         }
     }
 

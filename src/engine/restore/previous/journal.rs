@@ -1,7 +1,7 @@
 //! The journal of a restore: lists finished files, so that an interrupted restore can be resumed.
 //!
 //! The journal consists of lines of text; an incomplete last line is ignored. A file counts as finished only
-//! if its size and modification time still match, and only until the machine restarts: after a crash, a
+//! if its size and modification time still match, and only until the machine reboots: after a crash, a
 //! recently written file may have lost its contents but kept its metadata.
 
 use std::fs::{self, File, OpenOptions};
@@ -92,9 +92,9 @@ fn texts(patterns: &[String]) -> Vec<Vec<u8>> {
 
 #[derive(Debug, Default)]
 pub(crate) struct JournalState {
-    /// Files finished since the machine started, with size and modification time. All tables are sorted.
+    /// Files finished since the last boot, with size and modification time. All tables are sorted.
     done: SpillVec<(PathHash, u64, Timestamp)>,
-    /// Files finished before the machine started.
+    /// Files finished before the last boot.
     done_earlier: SpillVec<PathHash>,
     /// Files that existed before the restore and are to be kept.
     kept: SpillVec<PathHash>,
@@ -218,7 +218,7 @@ impl RestoreJournal {
         journal
     }
 
-    /// Records a finished file; the record may be buffered until the next [`Journal::flush`].
+    /// Records a finished file; the record may be buffered until the next [`Self::flush`].
     pub(crate) fn done(&self, path: &[u8], size: u64, mtime: Timestamp) {
         let hash = hex::encode(&path_hash(path));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);

@@ -6,7 +6,7 @@
 //! has a later change time. The only undetected change is one made during the restore that also keeps the file's size
 //! and modification time.
 //!
-//! A receipt is a cache. It expires when the machine restarts, because a crash may have cost files their contents.
+//! A receipt is a cache. It expires when the machine reboots, because a crash may have cost files their contents.
 
 use std::collections::HashMap;
 use std::fs;
@@ -39,7 +39,7 @@ pub(crate) fn fingerprint_of(entry: &TreeEntry) -> ReceiptHash {
     entry.chunks.key(&rest)
 }
 
-/// Identifies a directory in its present state, until the machine restarts.
+/// Identifies a directory in its present state, until the machine reboots.
 fn directory_fingerprint(boot: &str, stat: &Stat) -> ReceiptHash {
     let Stat { dev, ino, ctime, .. } = stat;
     journal::path_hash(format!("{boot} {dev} {ino} {} {}", ctime.seconds, ctime.nanos).as_bytes())

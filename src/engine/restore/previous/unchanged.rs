@@ -1,7 +1,7 @@
 //! Decides whether a file whose size and modification time match the snapshot has its contents too.
 //!
-//! It has if it is known to be the one that a backup saved (`sources::unchanged`) or that a restore left
-//! (`receipt`, `journal`). Every other file is compared.
+//! The contents are known to match if the file is the one that a backup saved (`sources::unchanged`) or that a restore
+//! wrote (`receipt`, `journal`). Every other file is compared.
 //!
 //! These files are read during planning, so that the plan is accurate and no data is fetched or warmed up for
 //! files that already match.

@@ -36,9 +36,9 @@ fn a_name_that_stands_twice_is_refused() {
             let dir = world.dir("x", vec![file]);
             vec![link("x", b"/root/.ssh"), dir]
         },
-        "twice",
+        "duplicate",
     );
-    refused(|world| vec![world.file("b", b"1"), world.file("a", b"2")], "out of order");
+    refused(|world| vec![world.file("b", b"1"), world.file("a", b"2")], "unsorted names");
 }
 
 #[test]

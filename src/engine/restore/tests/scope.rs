@@ -76,7 +76,7 @@ fn a_link_on_the_way_that_leads_out_costs_what_lies_behind_it_and_nothing_else()
     place.options.selection.paths = vec![b"/srv/www/site".to_vec(), b"/var/home".to_vec()];
     let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!(summary.kind(), Some(ErrorKind::Partial), "{summary:?}");
-    assert!(summary.refusals[0].why.contains("leads out of the target"), "{summary:?}");
+    assert!(summary.refusals[0].why.contains("points outside the target"), "{summary:?}");
     assert_eq!(place.read("var/home/ann/notes "), b"notes");
     assert_eq!(place.base.join("outside/www").read_dir().unwrap().count(), 0);
 }

@@ -26,7 +26,7 @@ pub(super) fn read_back(folder: &TargetDir, draft: &[u8], body: &[u8]) -> io::Re
     for written in body.chunks(COMPARED_BYTES) {
         file.read_exact(&mut read[..written.len()])?;
         if !read.starts_with(written) {
-            return Err(io::Error::other("the disk gives back other bytes than were written"));
+            return Err(io::Error::other("the data read back from the disk differs from the data written"));
         }
     }
     Ok(())
@@ -47,7 +47,7 @@ impl StoreDirectory {
         if !error.is_unreadable() || !probe_keys.all(is_unreadable) {
             return error;
         }
-        let source = io::Error::other("each read ends in an I/O error; is the disk still connected?");
+        let source = io::Error::other("every read fails with an I/O error; is the disk still connected?");
         StoreError::Io {
             location: self.location.clone(),
             key: "the repository".into(),

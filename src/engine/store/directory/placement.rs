@@ -15,7 +15,7 @@ use crate::sys::target::TargetDir;
 pub(super) const SIDECAR_TMP: &[u8] = b"apart";
 
 impl StoreDirectory {
-    /// The folder in which the object `key` is written before it gets its name.
+    /// The folder in which the object `key` is written before it is renamed into place.
     pub(super) fn draft_dir(&self, key: &ObjectKey) -> SysResult<TargetDir> {
         let is_copy = key.kind() == ObjectKind::Parity || key.as_str().ends_with(SPARE_SUFFIX);
         match is_copy.then(|| self.sidecar_tmp()) {
@@ -27,13 +27,13 @@ impl StoreDirectory {
     fn sidecar_tmp(&self) -> SysResult<TargetDir> {
         self.root.dir(&[TMP, SIDECAR_TMP]).or_else(|_| {
             let tmp = self.sharing.ensure_dir(self.root.root(), TMP)?;
-            // Other file systems have no such mark.
+            // Other file systems have no TOPDIR flag.
             let _ = flags::get(&tmp).and_then(|before| flags::set(&tmp, before | flags::TOPDIR));
             self.sharing.ensure_dir(&tmp, SIDECAR_TMP)
         })
     }
 
-    /// Makes the folder `name` in the root, unless it is there. It is made elsewhere and moved, because ext4
+    /// Creates the folder `name` in the root, unless it exists. It is created elsewhere and moved, because ext4
     /// would put all later folders of the root beside it.
     pub(super) fn create_top_dir_elsewhere(&self, name: &[u8]) -> SysResult<()> {
         if self.root.root().handle().stat_child(name).is_ok() {

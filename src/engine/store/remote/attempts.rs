@@ -5,7 +5,7 @@
 //! return to a recovering store at once. After throttling, the wait is longer, and at least as long as the
 //! store asks.
 //!
-//! If a store has never answered, its address may be misspelt, so retries stop after half a minute, or after
+//! If a store has never responded, its address may be misspelt, so retries stop after half a minute, or after
 //! two seconds if it refuses connections or has no route. Credentials that it has never accepted get a few attempts too.
 
 use std::io;
@@ -26,9 +26,9 @@ const WAIT_GROWTH_MAX: u32 = 200;
 const THROTTLED_FACTOR: u32 = 10;
 /// At least this many attempts are made, however long each takes.
 const ATTEMPTS_MIN: u32 = 4;
-/// Time limit per attempt until the store first answers. The first response is always small.
+/// Time limit per attempt until the store first responds. The first response is always small.
 const FIRST_ATTEMPT_MAX: Duration = Duration::from_secs(10);
-/// How long to retry a store that refuses connections and has never answered.
+/// How long to retry a store that refuses connections and has never responded.
 const REFUSED_MAX: Duration = Duration::from_secs(2);
 
 /// The attempts of one operation.
@@ -46,7 +46,7 @@ impl<'a> RetryState<'a> {
         Self { store, made: 1, began: store.clock.now(), waited: Duration::ZERO }
     }
 
-    /// Time limit for the next attempt: shorter for small requests until the store first answers.
+    /// Time limit for the next attempt: shorter for small requests until the store first responds.
     pub(super) fn limit(&self, spec: &RequestSpec) -> Duration {
         if self.store.has_answered.load(Ordering::Relaxed) || spec.sent_bytes > SLOWEST_BYTES_PER_SECOND {
             return spec.limit;
@@ -79,7 +79,7 @@ impl<'a> RetryState<'a> {
             return false;
         }
         if self.store.has_answered.load(Ordering::Relaxed) && passed >= SILENCE_MAX {
-            self.store.notify(|| format!("{}; trying again {}", chain(error), self.describe_limit()));
+            self.store.notify(|| format!("{}; retrying {}", chain(error), self.describe_limit()));
         }
         self.made += 1;
         tuning.counters.update(|counts| {

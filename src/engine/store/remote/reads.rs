@@ -98,7 +98,7 @@ impl RemoteStore {
             if announced_bytes == wanted {
                 return Ok(bytes);
             }
-            let why = format!("the answer had {announced_bytes} of {wanted} bytes");
+            let why = format!("the response had {announced_bytes} of {wanted} bytes");
             let source = io::Error::new(io::ErrorKind::ConnectionAborted, why);
             Err(StoreError::Io { location: self.location(), key: key.to_string(), action: "read", source })
         })
@@ -119,7 +119,7 @@ impl RemoteStore {
             if let Some(notice) = &self.tuning.notice
                 && !self.has_resumed.swap(true, Ordering::Relaxed)
             {
-                (notice.0)(&format!("{}; retrying from the byte that was reached", chain(&part.cause)));
+                (notice.0)(&format!("{}; resuming the download where it stopped", chain(&part.cause)));
             }
             Ok(ReceivedPart { bytes: part.received, announced_bytes: part.announced_bytes })
         })

@@ -259,7 +259,7 @@ fn a_store_that_goes_away_is_asked_on_and_people_are_told_what_for() {
     client.create(&key("a"), body("a")).unwrap();
     assert!(clock.now() > Duration::from_secs(3), "{:?}", clock.now());
     let told = told.lock().unwrap();
-    assert!(told.len() == 1 && told[0].contains("trying again for up to 15m"), "{told:?}");
+    assert!(told.len() == 1 && told[0].contains("retrying for up to 15m"), "{told:?}");
 }
 
 #[test]

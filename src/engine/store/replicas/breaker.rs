@@ -88,7 +88,7 @@ impl CircuitBreaker {
         }
     }
 
-    /// Records the `times`th wrong answer. From the third on, the breaker opens even if requests succeed.
+    /// Records the `times`th damaged response. From the third on, the breaker opens even if requests succeed.
     pub(crate) fn record_damage(&mut self, now: Duration, times: u32) {
         if times >= FAILURES_MAX {
             let doubled = FIRST_PAUSE.saturating_mul(1 << (times - FAILURES_MAX).min(6)).min(LONGEST_PAUSE);

@@ -29,7 +29,7 @@ use crate::store::replicas::replica::is_definite_response;
 const PARALLEL: usize = 4;
 const FAILURES_MAX: usize = 20;
 /// The end of the message about copies that differ.
-pub const DEEP_SYNC_HINT: &str = "; `lifeboat replica sync --deep` uses a key to tell which is right";
+pub const DEEP_SYNC_HINT: &str = "; `lifeboat replica sync --deep` uses a key to determine which copy is correct";
 
 /// Uses spare copies to distinguish good copies from damaged ones without a decryption key.
 #[derive(Clone, Copy, Debug)]
@@ -270,7 +270,7 @@ impl ReplicaSet {
         self.replace(at, key, correct).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
     }
 
-    /// Gives replica `at` the body that won a vote, unless it holds another, which may be the last intact one.
+    /// Writes the body that won a vote to replica `at`. A different body there is kept: it may be the last intact copy.
     async fn apply_vote(
         &self,
         at: usize,
@@ -283,7 +283,7 @@ impl ReplicaSet {
             return member.write(key, chosen, false).await.map(|()| (bytes, true));
         }
         if held != Some(&chosen) {
-            self.warn(format!("replica {} keeps its different {key}{DEEP_SYNC_HINT}", member.spec.name));
+            self.warn(format!("replica {} has a different copy of {key}, which was kept{DEEP_SYNC_HINT}", member.spec.name));
         }
         Ok((0, true))
     }
@@ -303,7 +303,7 @@ impl ReplicaSet {
         if spares.is_empty() {
             return Ok(false);
         }
-        let why = "the only reachable copy does not match its spare copy; run `lifeboat repair`";
+        let why = "the only reachable copy does not match its redundant copy; run `lifeboat repair`";
         Err(self.quorum_error(key, "copy", why.into()))
     }
 

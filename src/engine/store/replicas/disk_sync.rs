@@ -58,7 +58,7 @@ impl ReplicaSet {
                 }
                 self.copy_all(at, missing.iter().cloned().collect(), context, &mut SyncStats::default())
                     .await;
-                // What is missing only now is being written by another host.
+                // Objects that are missing only in this second listing are being written by another host.
                 inventory = self.list_healthy().await;
                 if inventory.listings[at].is_ok() {
                     missing = &missing & &self.missing_keys(&inventory, at);
@@ -134,8 +134,8 @@ impl ReplicaSet {
             if needed_bytes > room_bytes {
                 let mebibytes = (needed_bytes - room_bytes).div_ceil(1 << 20);
                 member.exclude(format!(
-                    "no space left: it needs {mebibytes} MiB more, and keeps its older snapshots until `forget --prune` or a \
-                     larger disk has made room"
+                    "no space left: the mirror needs {mebibytes} MiB more, and keeps its older snapshots until you run \
+                     `forget --prune` or use a larger disk"
                 ));
             }
         }

@@ -1,10 +1,10 @@
-//! Waits for all replicas to answer, or for enough of them plus a grace period.
+//! Waits for all replicas to respond, or for enough of them plus a grace period.
 
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-/// The grace period, as a multiple of the time it took for enough replicas to answer.
+/// The grace period, as a multiple of the time it took for enough replicas to respond.
 const GRACE_FACTOR: u32 = 4;
 
 /// Passes each replica's index and result to a callback, which returns true once it has enough. The others then get

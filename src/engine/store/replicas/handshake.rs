@@ -1,4 +1,4 @@
-//! Finds out which replicas take part: those that answer, and hold the same repository.
+//! Finds out which replicas to use: those that respond and contain the same repository.
 //!
 //! An unmounted disk leaves an empty directory, and the first write may recreate a lost bucket: neither
 //! counts as a new replica. A replica that returns an error is excluded for the whole run, so nothing waits
@@ -19,7 +19,7 @@ use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::replica::{Replica, is_definite_response};
 
-/// How long the others may take to answer once one replica has.
+/// How long to wait for the other replicas after the first has responded.
 const GRACE: Duration = Duration::from_millis(1500);
 
 /// The object that identifies which repository a replica holds.
@@ -32,7 +32,7 @@ pub(crate) struct IdentityObject {
 }
 
 impl ReplicaSet {
-    /// Reads `token` from every replica. Excludes those that do not answer, hold another repository, or are empty and
+    /// Reads `token` from every replica. Excludes those that do not respond, hold another repository, or are empty and
     /// not explicitly allowed to be. Returns the included replicas whose repository is unverified, and the id of the
     /// repository that most hold.
     pub(crate) async fn handshake(
@@ -71,7 +71,7 @@ impl ReplicaSet {
                 // A damaged copy is repaired by its reader.
                 (Some(Ok(_)), None) => unverified.push(Arc::clone(member)),
                 (Some(Ok(_)), Some(id)) if id == usual => {}
-                (Some(Ok(_)), Some(id)) => member.exclude(format!("it holds another repository, {id}")),
+                (Some(Ok(_)), Some(id)) => member.exclude(format!("it contains another repository, {id}")),
                 (Some(Err(StoreError::NotFound { .. })), _) if allowed_empty.contains(&member.spec.name) => {
                     unverified.push(Arc::clone(member))
                 }
@@ -81,7 +81,7 @@ impl ReplicaSet {
                 (Some(Err(error)), _) => member.exclude(chain(&error)),
                 (None, _) => {
                     if let Some(store) = member.store() {
-                        member.exclude("it has not answered yet".into());
+                        member.exclude("it has not responded yet".into());
                         member.is_awaited.store(true, Ordering::SeqCst);
                         tokio::spawn(await_answer(Arc::clone(member), store, token.clone(), usual.clone()));
                     }
@@ -91,7 +91,7 @@ impl ReplicaSet {
         (unverified, Some(usual))
     }
 
-    /// Excludes each replica that has missed writes and no longer answers, unless the quorum needs it. A listing would
+    /// Excludes each replica that has missed writes and no longer responds, unless the quorum needs it. A listing would
     /// wait minutes for it. Disks are kept: they are synced next, and on a slow link the response queues behind their
     /// data.
     pub(crate) async fn exclude_unresponsive(&self) {
@@ -111,7 +111,7 @@ impl ReplicaSet {
         self.required().filter(|member| member.store().is_some()).count()
     }
 
-    /// Waits for replicas that have not answered yet, until `count` required ones have.
+    /// Waits for replicas that have not responded yet, until `count` required ones have.
     pub(super) async fn await_replicas(&self, count: usize) {
         let is_awaited = |member: &Arc<Replica>| member.is_awaited.load(Ordering::SeqCst);
         while self.count_available() < count && self.required().any(is_awaited) {
@@ -120,13 +120,13 @@ impl ReplicaSet {
     }
 }
 
-/// Why a replica without a repository is left out.
+/// The reason for excluding a replica that contains no repository.
 pub(crate) fn no_repository_message(name: &str) -> String {
-    format!("there is no repository in it; mount it, or fill it with `lifeboat replica sync {name}`")
+    format!("it contains no repository; mount it, or populate it with `lifeboat replica sync {name}`")
 }
 
 fn timeout_message(limit: Duration) -> String {
-    format!("it has not answered within {} s", limit.as_secs())
+    format!("it did not respond within {} s", limit.as_secs())
 }
 
 /// Readmits a slow replica once it has shown that it holds the repository `usual`.
@@ -140,7 +140,7 @@ async fn await_answer(
     let asked = tokio::time::timeout(limit, store.get_bounded(&token.key, token.max_bytes)).await;
     match asked {
         Ok(Ok(body)) if (token.identity)(&body) == Some(usual) => member.include(store),
-        Ok(Ok(_)) => member.exclude("it holds another repository".into()),
+        Ok(Ok(_)) => member.exclude("it contains another repository".into()),
         Ok(Err(error)) => member.exclude(chain(&error)),
         Err(_) => member.exclude(timeout_message(limit)),
     }

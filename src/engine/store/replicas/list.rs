@@ -18,7 +18,7 @@ use crate::store::replicas::replica::{ListResult, Replica};
 const GRACE_MIN: Duration = Duration::from_secs(1);
 
 impl ReplicaSet {
-    /// From now on, a listing fails unless every required replica answers. A quorum only sees every
+    /// From now on, a listing fails unless every required replica responds. A quorum only sees every
     /// acknowledged object as long as no replica has been replaced or rolled back.
     pub(crate) fn require_all(&self) {
         self.requires_all.store(true, Ordering::Relaxed);
@@ -39,14 +39,14 @@ impl ReplicaSet {
         Ok(self.merge_listings(self.list_some(prefix, self.quorum()).await?, self.quorum()))
     }
 
-    /// The keys that any replica holds, even if they are queued for deletion; `None` unless all answer.
+    /// The keys that any replica holds, even if they are queued for deletion; `None` unless all respond.
     pub(crate) async fn list_everywhere(&self, prefix: &str) -> Option<Vec<ObjectKey>> {
         let answers = self.list_all(prefix, &vec![true; self.members.len()], self.required().count()).await;
         let listings: Vec<_> = answers.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
         Some(listings.into_iter().flatten().map(|meta| meta.key).collect())
     }
 
-    /// The listings of the replicas that answer. If all fail, returns the first error.
+    /// The listings of the replicas that respond. If all fail, returns the first error.
     async fn list_some(&self, prefix: &str, enough: usize) -> Result<Vec<Option<ListResult>>, StoreError> {
         check_prefix(prefix)?;
         let demanded = if self.requires_all.load(Ordering::Relaxed) { self.required().count() } else { 0 };
@@ -73,12 +73,12 @@ impl ReplicaSet {
             let required = self.members.iter().zip(&answers).filter(|(one, _)| one.is_required());
             let silent = required.filter(|(_, answer)| !matches!(answer, Some(Ok(_))));
             let names: Vec<&str> = silent.map(|(one, _)| one.spec.name.as_str()).collect();
-            return Err(self.quorum_error(prefix, "list", format!("no answer from {}", names.join(", "))));
+            return Err(self.quorum_error(prefix, "list", format!("no response from {}", names.join(", "))));
         }
         Ok(answers)
     }
 
-    /// Lists the selected replicas. Once `enough` required ones answer, the rest get a grace period.
+    /// Lists the selected replicas. Once `enough` required replicas respond, the rest get a grace period.
     pub(super) async fn list_all(
         &self,
         prefix: &str,

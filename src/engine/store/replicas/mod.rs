@@ -22,7 +22,7 @@
 //! After adding or removing a required replica, update every host's configuration before `prune` runs.
 //!
 //! # Degraded operation
-//! Reading goes on as long as one replica answers. But a listing from too few required replicas marks the set
+//! Reads continue as long as one replica responds. But a listing from too few required replicas marks the set
 //! *incomplete*, and an incomplete set deletes nothing but sessions and keys: `prune` never works from
 //! incomplete information.
 //!
@@ -116,7 +116,7 @@ pub struct ReplicaSet {
 pub enum ReplicaSetError {
     #[error("the replicas cannot be used: {0}")]
     Spec(String),
-    #[error("cannot record what replicas have missed")]
+    #[error("cannot record the writes that replicas have missed")]
     Queue(#[source] SysError),
 }
 
@@ -190,7 +190,7 @@ impl ReplicaSet {
         holders + empty + self.quorum() > self.required().count()
     }
 
-    /// How many required replicas must answer so that no acknowledged object is overlooked.
+    /// How many required replicas must respond so that no acknowledged object is overlooked.
     fn read_quorum(&self) -> usize {
         self.required().count() + 1 - self.quorum()
     }
@@ -204,7 +204,7 @@ impl ReplicaSet {
     pub fn take_warnings(&self) -> Vec<String> {
         for member in self.refusing_sidecars() {
             self.warn(format!(
-                "replica {} refuses parity and spares; {}",
+                "replica {} rejects parity data and redundant copies; {}",
                 member.spec.name,
                 sidecar::REFUSAL_HINT
             ));
@@ -219,7 +219,7 @@ impl ReplicaSet {
         }
     }
 
-    /// Notes that too few replicas answered the last read.
+    /// Notes that too few replicas responded to the last read.
     fn mark_incomplete(&self) {
         self.incomplete.store(true, Ordering::Release);
     }
@@ -243,7 +243,7 @@ impl ReplicaSet {
     /// Records that `member` has caught up with `key`.
     fn record_caught_up(&self, member: &Replica, key: &ObjectKey) {
         if let Err(error) = member.queue.done(key) {
-            self.warn(format!("the queue of replica {} cannot be written: {error}", member.spec.name));
+            self.warn(format!("cannot write the queue of replica {}: {error}", member.spec.name));
         }
     }
 

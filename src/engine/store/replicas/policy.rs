@@ -60,8 +60,8 @@ pub(crate) fn order(
     order
 }
 
-/// Rendezvous hashing: the result is exponentially distributed, so after a division by the weights each
-/// replica has the smallest for its share of the objects. If one fails, only its own objects move.
+/// Rendezvous hashing. The result is exponentially distributed, so dividing it by the weights gives each replica a
+/// proportional share of the objects. If a replica fails, only its own objects move.
 fn distance(name: &str, key: &str) -> f64 {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&(name.len() as u64).to_le_bytes()).update(name.as_bytes()).update(key.as_bytes());
@@ -71,11 +71,11 @@ fn distance(name: &str, key: &str) -> f64 {
     -uniform.ln()
 }
 
-/// Puts first the replica whose turn it is. In a cycle, each comes first as often as its weight says.
+/// Moves the replica whose turn it is to the front. Each replica gets `weight` turns per cycle.
 fn weighted_round_robin(order: &mut [usize], candidates: &[ReadCandidate<'_>], turn: u64) {
     let weights = || order.iter().map(|at| u64::from(candidates[*at].weight));
     let Some(mut position) = turn.checked_rem(weights().sum()) else { return };
-    // A cycle consists of rounds, and a replica takes part in as many of them as its weight says.
+    // A cycle consists of rounds, and a replica takes part in `weight` of them.
     for round in 0.. {
         let members = || weights().enumerate().filter(|(_, weight)| *weight > round);
         let first = members().nth(position as usize);

@@ -77,7 +77,7 @@ impl ReplicaSet {
         let bytes = range.end.saturating_sub(range.start);
         let request: ReadFn<Bytes> = Arc::new(move |store, key| {
             let range = range.clone();
-            // An answer of the wrong length counts as a failure, so that another replica is asked.
+            // A response of the wrong length counts as a failure, so that another replica is asked.
             Box::pin(async move {
                 check_length(store.get_range(&key, range.clone()).await?, &*store, &key, range)
             })
@@ -264,7 +264,7 @@ impl ReplicaSet {
         })
     }
 
-    /// Tests with one small request whether a replica is back.
+    /// Tests with one small request whether a replica has recovered.
     fn try_half_open(&self, key: &ObjectKey) {
         for member in self.members.iter().filter(|member| member.state() == BreakerState::HalfOpen) {
             if member.allow_request() {

@@ -14,7 +14,7 @@ use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::queue::MissedOperation;
 
-/// The shortest wait for the others once the quorum has deleted.
+/// Minimum wait for the remaining replicas once a quorum has acknowledged the deletion.
 const GRACE: Duration = Duration::from_millis(500);
 
 impl ReplicaSet {
@@ -23,7 +23,7 @@ impl ReplicaSet {
         let is_always_safe = is_slot || key.kind() == ObjectKind::Session;
         if self.is_incomplete() && !is_always_safe {
             let why =
-                "too few replicas answered, so the deletion may be based on outdated information".to_owned();
+                "too few replicas responded, so the deletion may be based on outdated information".to_owned();
             return Err(self.quorum_error(key, "delete", why));
         }
         let mut failed: Vec<(usize, StoreError)> = Vec::new();

@@ -39,7 +39,7 @@ pub struct Replica {
     pub unqueued_missing: AtomicU64,
     /// Whether that listing lacked a snapshot or data that a snapshot may need, queued or not.
     pub lacks_data: AtomicBool,
-    /// True while the replica is excluded pending its first answer.
+    /// True while the replica is excluded pending its first response.
     pub is_awaited: AtomicBool,
     /// Set once the replica has refused a sidecar.
     pub refuses_sidecars: AtomicBool,
@@ -204,7 +204,7 @@ impl Replica {
         let took = began.elapsed();
         drop(in_flight);
         let result = answered.unwrap_or_else(|_| {
-            let why = format!("it has not answered within {:.1} s", limit.as_secs_f64());
+            let why = format!("it did not respond within {:.1} s", limit.as_secs_f64());
             let source = std::io::Error::new(std::io::ErrorKind::TimedOut, why);
             Err(StoreError::Io { location, key: "the replica".into(), action: "use", source })
         });
@@ -316,7 +316,7 @@ impl Replica {
     }
 
     pub(crate) fn excluded_error(&self) -> StoreError {
-        let why = self.last_error().unwrap_or_else(|| "it is left out".into());
+        let why = self.last_error().unwrap_or_else(|| "it is excluded".into());
         let source = std::io::Error::new(std::io::ErrorKind::NotConnected, why);
         let location = format!("replica {} ({})", self.spec.name, self.spec.url);
         StoreError::Io { location, key: "the replica".into(), action: "use", source }
@@ -327,7 +327,7 @@ impl Replica {
     }
 }
 
-/// Whether the error shows that the replica did answer.
+/// Whether the error shows that the replica responded.
 pub(crate) fn is_definite_response(error: &StoreError) -> bool {
     matches!(
         error,

@@ -133,13 +133,13 @@ pub fn spec_error(specs: &[ReplicaSpec]) -> Option<String> {
     for spec in specs {
         let name = &spec.name;
         if let Some(why) = name_error(name) {
-            return Some(format!("`{name}` cannot be the name of a replica: {why}"));
+            return Some(format!("`{name}` is not a valid replica name: {why}"));
         }
         if !names.insert(name.as_str()) {
             return Some(format!("two replicas have the name `{name}`"));
         }
         if !urls.insert(spec.url.trim_end_matches('/')) {
-            return Some(format!("replica `{name}` is the same place as another one"));
+            return Some(format!("replica `{name}` has the same location as another replica"));
         }
         if spec.weight > WEIGHT_MAX {
             return Some(format!("the weight of replica `{name}` is larger than {WEIGHT_MAX}"));
@@ -155,7 +155,7 @@ fn quorum_error(required: usize, write_quorum: Option<usize>) -> Option<String> 
     wrong.then(|| {
         format!(
             "a write quorum of {quorum} is not possible with {required} required replicas: \
-             {least} to {required} of them must hold a write"
+             it must be from {least} to {required}"
         )
     })
 }

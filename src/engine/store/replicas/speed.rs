@@ -1,4 +1,4 @@
-//! How fast a replica answers: moving averages of its latency and its throughput.
+//! How fast a replica responds: moving averages of its latency and its throughput.
 //!
 //! Latency is tracked the way TCP tracks round trips (RFC 6298: a moving average with weight 1/8, and its
 //! mean deviation with 1/4). Throughput uses weight 1/4. The module is pure: callers pass in the

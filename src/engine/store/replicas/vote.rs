@@ -174,7 +174,7 @@ impl ReplicaSet {
         for (voter, vote) in self.required().zip(votes) {
             if vote.as_ref().is_some_and(|vote| vote != found) {
                 let name = &voter.spec.name;
-                self.warn(format!("replica {name} has a different {key} from the others: queued for repair"));
+                self.warn(format!("replica {name} has a copy of {key} that differs from the others: queued for repair"));
                 self.record_missed(voter, key, MissedOperation::Put);
             }
         }

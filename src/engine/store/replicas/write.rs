@@ -31,7 +31,7 @@ enum PutOutcome {
     New,
     Exists,
     Failed,
-    /// The write failed without a clear answer, so the object may still have arrived.
+    /// The write failed without a definite response, so the object may still have arrived.
     Ambiguous,
 }
 

@@ -138,12 +138,12 @@ impl S3Store {
             "RestoreAlreadyInProgress" => Ok(()),
             "GlacierExpeditedRetrievalNotAvailable" => Err(StoreError::Unsupported {
                 location: self.location.clone(),
-                why: "it has no capacity for expedited warm-ups now; use --warm-up=standard, or try later"
+                why: "the server has no capacity for expedited warm-ups now; use --warm-up=standard, or retry later"
                     .into(),
             }),
             "NotImplemented" | "MethodNotAllowed" => Err(StoreError::Unsupported {
                 location: self.location.clone(),
-                why: "it does not support RestoreObject; set a `warm_up_command`".into(),
+                why: "the server does not support RestoreObject; set a `warm_up_command`".into(),
             }),
             _ => Err(error),
         }

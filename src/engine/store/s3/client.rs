@@ -42,7 +42,7 @@ use crate::sys::file::read_pem;
 const BUNDLE_MAX_BYTES: u64 = 4 << 20;
 /// The region for signing requests if a self-hosted server names none.
 const REGION_DEFAULT: &str = "us-east-1";
-/// How long a credential helper may take: it may wait for a vault, or for somebody to touch a key.
+/// How long a credential helper may take: it may wait for a vault, or for somebody to touch a hardware token.
 const CREDENTIALS_WAIT_MAX: Duration = Duration::from_secs(120);
 /// Idle connection timeout. Shorter than the servers' own, to avoid reusing a closed connection.
 const IDLE_MAX: Duration = Duration::from_secs(20);
@@ -191,18 +191,18 @@ fn http_client(options: &S3Options, location: &str) -> Result<SharedHttpClient, 
     let mut trusted = TrustStore::default();
     if let Some(path) = &options.ca_bundle {
         let wrong = |why: &dyn std::fmt::Display| {
-            unsupported(format!("the certificates in {}: {why}", path.display()))
+            unsupported(format!("cannot load the certificates in {}: {why}", path.display()))
         };
         let pem = read_pem(path, BUNDLE_MAX_BYTES).map_err(|error| wrong(&error))?;
         check_bundle(&pem).map_err(|why| wrong(&why))?;
         trusted = trusted.with_pem_certificate(pem);
     }
     let tls = TlsContext::builder().with_trust_store(trusted).build();
-    let tls = tls.map_err(|error| unsupported(format!("TLS cannot be set up: {error}")))?;
+    let tls = tls.map_err(|error| unsupported(format!("cannot set up TLS: {error}")))?;
     let is_local = options.endpoint.as_deref().is_some_and(is_loopback);
     let proxy = match &options.proxy {
         Some(url) => ProxyConfig::all(url.as_str())
-            .map_err(|error| unsupported(format!("the proxy {url} cannot be used: {error}")))?,
+            .map_err(|error| unsupported(format!("cannot use the proxy {url}: {error}")))?,
         // The SDK reads the proxy settings from the environment itself, as it does credentials.
         None if options.uses_proxy && !is_local => ProxyConfig::from_env(),
         None => ProxyConfig::disabled(),
@@ -219,10 +219,10 @@ fn http_client(options: &S3Options, location: &str) -> Result<SharedHttpClient, 
 fn check_bundle(pem: &[u8]) -> Result<(), String> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(pem) {
-        let certificate = certificate.map_err(|error| format!("it is not valid PEM: {error}"))?;
-        roots.add(certificate).map_err(|error| format!("a certificate in it cannot be used: {error}"))?;
+        let certificate = certificate.map_err(|error| format!("the file is not valid PEM: {error}"))?;
+        roots.add(certificate).map_err(|error| format!("the file contains an unusable certificate: {error}"))?;
     }
-    if roots.is_empty() { Err("there is no certificate in it".into()) } else { Ok(()) }
+    if roots.is_empty() { Err("the file contains no certificate".into()) } else { Ok(()) }
 }
 
 /// Adds Content-MD5 to a request with an XML body. The SDK sends a newer checksum, which older servers do not accept.

@@ -39,7 +39,7 @@ const THROTTLING: &str = "SlowDown SlowDownRead SlowDownWrite Throttling Throttl
     BandwidthLimitExceeded TooManyRequests TooManyRequestsException LimitExceededException \
     PriorRequestNotComplete";
 
-/// Codes for credentials that were valid once.
+/// Codes for expired credentials.
 const EXPIRED: &str = "ExpiredToken TokenRefreshRequired ExpiredTokenException";
 
 /// Codes for a full store.
@@ -72,14 +72,14 @@ where
         let text = chain(error);
         // Minimal servers ignore the versions query and list objects instead. Retrying would not help.
         if text.contains("expected ListVersionsResult") && text.contains("ListBucketResult") {
-            let why = "the server keeps no versions: it lists plain objects instead".to_owned();
+            let why = "the server does not support versioning: it listed objects instead of versions".to_owned();
             return StoreError::Unsupported { location: context.location.to_owned(), why };
         }
         if header("content-type").is_some_and(|kind| kind.starts_with("text/html")) {
             return no_s3_server(context.location);
         }
         // Any other unreadable success response was truncated or garbled in transit.
-        return transient(context, "a garbled answer", &text);
+        return transient(context, "a malformed response", &text);
     }
     from_response(context, reply)
 }
@@ -109,7 +109,7 @@ fn from_response(context: RequestContext<'_>, reply: ErrorResponse) -> StoreErro
         | (_, 301 | 307 | 308) => wrong_region(context, &reply),
         ("RequestTimeTooSkewed" | "RequestExpired", _) => StoreError::Unsupported {
             location,
-            why: "this machine's clock and the server's differ too much; set the clock and run again".into(),
+            why: "this machine's clock differs too much from the server's clock; set the clock and run again".into(),
         },
         _ => match credentials_hint(&reply) {
             Some(why) if is(EXPIRED) => StoreError::Expired { location, why },
@@ -149,13 +149,13 @@ fn service(context: RequestContext<'_>, reply: ErrorResponse, is_transient: bool
 /// Describes the problem and its fix, if the credentials caused the error.
 fn credentials_hint(reply: &ErrorResponse) -> Option<String> {
     let (what, todo) = match reply.code.as_str() {
-        "InvalidAccessKeyId" => ("does not know the access key", "check AWS_ACCESS_KEY_ID or the profile"),
+        "InvalidAccessKeyId" => ("does not recognise the access key", "check AWS_ACCESS_KEY_ID or the profile"),
         "SignatureDoesNotMatch" => (
             "does not accept the signature",
             "check AWS_SECRET_ACCESS_KEY or the profile, and that no proxy alters requests",
         ),
         code if EXPIRED.split(' ').any(|expired| expired == code) => {
-            ("says that the credentials have expired", "get new ones (`aws sso login`, or a new session)")
+            ("reports that the credentials have expired", "renew them (`aws sso login`, or a new session)")
         }
         "InvalidToken" | "InvalidClientTokenId" | "UnrecognizedClientException" => {
             ("does not accept the session token", "check AWS_SESSION_TOKEN, or unset it")
@@ -164,9 +164,9 @@ fn credentials_hint(reply: &ErrorResponse) -> Option<String> {
             ("received no credentials", "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile")
         }
         "AccountProblem" | "NotSignedUp" | "OptInRequired" => {
-            ("refuses the account", "ask the account's owner")
+            ("rejects the account", "contact the account's owner")
         }
-        _ if reply.status == 401 => ("accepts no credentials of this kind", "check them"),
+        _ if reply.status == 401 => ("does not accept this kind of credentials", "check the credentials"),
         _ => return None,
     };
     Some(format!("the server {what}; {todo}"))
@@ -176,7 +176,7 @@ fn wrong_region(context: RequestContext<'_>, reply: &ErrorResponse) -> StoreErro
     let why = match (&reply.region, reply.message.is_empty()) {
         (Some(region), _) => format!("the bucket is in another region; set region={}", shortened(region)),
         (None, false) => {
-            format!("the region or the endpoint is wrong for this bucket; set it ({})", reply.message)
+            format!("the region or the endpoint is wrong for this bucket; set region or endpoint ({})", reply.message)
         }
         (None, true) => "the region or the endpoint is wrong for this bucket; set region or endpoint".into(),
     };
@@ -197,7 +197,7 @@ where
     };
     let why = match kind {
         io::ErrorKind::ConnectionRefused => "connection refused".into(),
-        io::ErrorKind::TimedOut => "the server does not answer".into(),
+        io::ErrorKind::TimedOut => "the server does not respond".into(),
         io::ErrorKind::NotFound => "the host name cannot be resolved".into(),
         io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => "no route to the server".into(),
         io::ErrorKind::ConnectionReset | io::ErrorKind::ConnectionAborted => {
@@ -252,8 +252,8 @@ fn kind_of_connection(error: &(dyn Error + 'static)) -> io::ErrorKind {
 pub(crate) fn describe_provider_error(error: &CredentialsError) -> String {
     match error {
         CredentialsError::CredentialsNotLoaded(_) => {
-            "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws, \
-             or give this machine a role"
+            "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws, \
+             or attach an IAM role to this machine"
                 .into()
         }
         error => explain_credentials_failure(&chain(error)),
@@ -269,7 +269,7 @@ fn explain_credentials_failure(why: &str) -> String {
         () if lower.contains("assume") || lower.contains("web identity") => {
             "check the role's name, and that these credentials may assume it"
         }
-        () if lower.contains("process") => "run the profile's `credential_process` by hand",
+        () if lower.contains("process") => "run the profile's `credential_process` manually",
         () => "check the profile in ~/.aws, or the machine's role",
     };
     format!("cannot get credentials: {}; {todo}", shortened(why))
@@ -293,8 +293,8 @@ pub(crate) fn from_transfer_error(
             io_error(context, io::ErrorKind::TimedOut, text)
         }
         TransferError::Truncated(got, announced) => {
-            let text = format!("the answer ended after {got} of {announced} bytes");
-            transient(context, "a cut-off answer", &text)
+            let text = format!("the response ended after {got} of {announced} bytes");
+            transient(context, "a truncated response", &text)
         }
         TransferError::Failed(error) => {
             let text = format!("the connection broke: {}", innermost(error.as_ref()));
@@ -311,14 +311,14 @@ fn transient(context: RequestContext<'_>, code: &str, message: &str) -> StoreErr
 
 /// The error for a response that no S3 server would send.
 pub(crate) fn no_s3_server(location: &str) -> StoreError {
-    let why = "it does not answer as an S3 server does; check the endpoint (a web console has another port)";
+    let why = "the server does not respond like an S3 server; check the endpoint (a web console uses a different port)";
     StoreError::Unsupported { location: location.to_owned(), why: why.to_owned() }
 }
 
 /// A permanent fault of the server itself: it does not behave like S3.
 pub(crate) fn protocol_violation(context: RequestContext<'_>, what: &str) -> StoreError {
     let reply =
-        ErrorResponse { code: "something else".into(), message: what.into(), ..ErrorResponse::default() };
+        ErrorResponse { code: "an unexpected response".into(), message: what.into(), ..ErrorResponse::default() };
     service(context, reply, false)
 }
 

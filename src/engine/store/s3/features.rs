@@ -18,7 +18,7 @@ pub enum FeatureSupport {
     Yes,
     /// The feature is disabled or unsupported.
     No,
-    /// The credentials lack permission to check, or the server did not answer.
+    /// The credentials lack permission to check, or the server did not respond.
     Unknown,
 }
 
@@ -31,7 +31,7 @@ pub struct S3Features {
     pub object_lock: FeatureSupport,
     /// Many objects can be deleted with one request.
     pub batch_deletes: FeatureSupport,
-    /// A deleted object can be listed, read and brought back, and a version destroyed: what `recover` and `lock sweep` do.
+    /// A deleted object can be listed, read and restored, and a version destroyed: what `recover` and `lock sweep` do.
     pub undeletes: FeatureSupport,
     /// The lock that the bucket gives every new object: mode and days.
     pub default_retention: Option<(LockMode, u32)>,
@@ -148,14 +148,14 @@ impl S3Store {
     ) -> Result<Option<String>, StoreError> {
         Ok(match self.retention(key, Some(id)).await {
             Ok(Some(found)) if found.until.seconds >= wanted.until.seconds => None,
-            Ok(_) => Some("the retention that an object was given is not kept".to_owned()),
+            Ok(_) => Some("the server does not keep the retention set on an object".to_owned()),
             Err(error) if error.is_transient() => return Err(error),
-            Err(error) => Some(format!("its retention cannot be read: {error}")),
+            Err(error) => Some(format!("cannot read the test object's retention: {error}")),
         })
     }
 
-    /// Locks an object for a moment, renews the lock, and tries to shorten it and to delete the object. The renewal is the
-    /// same request as the shortening, so the refusal of that one is due to the lock.
+    /// Locks an object for a moment, renews the lock, and tries to shorten it and to delete the object. Renewing uses the
+    /// same request as shortening, so if only shortening is refused, the lock is the cause.
     async fn probe_retention(&self, key: &ObjectKey) -> Result<RetentionProbe, StoreError> {
         let mut probe = RetentionProbe {
             honoured: FeatureSupport::Unknown,
@@ -171,7 +171,7 @@ impl S3Store {
         let (id, retention) = match locked {
             Ok(locked) => locked,
             Err(error) => {
-                probe.failure = Some(format!("no object could be locked: {error}"));
+                probe.failure = Some(format!("cannot lock a test object: {error}"));
                 return Ok(probe);
             }
         };
@@ -186,7 +186,7 @@ impl S3Store {
             match self.retain(key, longer).await {
                 Ok(()) => probe.failure = self.check_retention(key, &id, longer).await?,
                 Err(error) if is_refusal(&error) => {
-                    probe.failure = Some(format!("a lock cannot be renewed: {error}"))
+                    probe.failure = Some(format!("cannot renew a lock: {error}"))
                 }
                 Err(error) => unanswered = Some(error),
             }
@@ -199,10 +199,10 @@ impl S3Store {
             false
         };
         if probe.failure.is_none() && succeeds(self.retain(key, shorter).await) {
-            probe.failure = Some("a retention was shortened".to_owned());
+            probe.failure = Some("the server allowed a retention period to be shortened".to_owned());
         }
         if probe.failure.is_none() && succeeds(self.delete_version(key, &id).await) {
-            probe.failure = Some("a locked version was deleted before its time".to_owned());
+            probe.failure = Some("a locked version was deleted before its lock expired".to_owned());
         }
         probe.honoured = if probe.failure.is_none() { FeatureSupport::Yes } else { FeatureSupport::No };
         probe.can_bypass = succeeds(self.delete_object_version(key, &id, true).await);
@@ -234,7 +234,7 @@ impl S3Store {
         }
     }
 
-    /// Writes a new object: with the condition that a role's policy demands, unless the server does not know it.
+    /// Writes a new object: with the condition that a role's policy demands, if the server supports it.
     pub(super) async fn put_sample(
         &self,
         key: &ObjectKey,

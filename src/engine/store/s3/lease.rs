@@ -1,7 +1,7 @@
 //! Keeps a client whose credentials are valid, through a run of any length.
 //!
 //! The SDK's own cache gives a helper five seconds, fails a request if one renewal fails, and keeps credentials
-//! that the server calls expired. Here a renewal begins early, the old credentials serve for as long as they
+//! that the server reports as expired. Here a renewal begins early, the old credentials serve for as long as they
 //! last, and everything is read again, so that a file that another program has rewritten is noticed.
 
 use std::future::Future;
@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 
 use crate::store::error::StoreError;
 
-/// How long before their end credentials are renewed, unless that is more than half of their life.
+/// Credentials are renewed this long before they expire, unless that exceeds half their lifetime.
 const RENEWAL_MARGIN: Duration = Duration::from_secs(300);
 /// The least time between two renewals that the server has not asked for.
 const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(10);
@@ -42,12 +42,12 @@ impl<T: Clone> Lease<T> {
         }
     }
 
-    /// Notes that the server has called the credentials expired.
+    /// Notes that the server has reported the credentials as expired.
     pub(crate) fn mark_expired(&self) {
         self.is_refused.store(true, Ordering::Relaxed);
     }
 
-    /// The value, from `obtain` if there is none or it is due. Only the first failure is final.
+    /// The value, from `obtain` if there is none or renewal is due. Only failing to get the first value is fatal.
     pub(crate) async fn get(
         &self,
         now: SystemTime,

@@ -154,7 +154,7 @@ impl S3Store {
     }
 
     async fn authenticated_client(&self) -> Result<Client, StoreError> {
-        // Boxed when it is needed: the future is large, and nearly every request does without it.
+        // Boxed lazily: the future is large, and most requests do not need it.
         let connect = async {
             Box::pin(client::connect(&self.options, &self.location, self.credentials.clone())).await
         };
@@ -282,7 +282,7 @@ impl S3Store {
     async fn head(&self, key: &ObjectKey) -> Result<HeadObjectOutput, StoreError> {
         let client = self.client().await?;
         let request = client.head_object().bucket(&self.options.bucket).key(self.path(key));
-        match self.await_response(self.context(key.as_str(), "look at"), request.send()).await {
+        match self.await_response(self.context(key.as_str(), "stat"), request.send()).await {
             Ok(head) if head.e_tag().is_none() => Err(errors::no_s3_server(&self.location)),
             // A HEAD response has no body to say whether the object or the whole bucket is missing.
             Err(error @ StoreError::NotFound { .. }) => {
@@ -303,7 +303,7 @@ impl S3Store {
             return Ok(());
         }
         let request = client.head_bucket().bucket(&self.options.bucket);
-        match self.await_response(self.context(&self.options.bucket, "look at"), request.send()).await {
+        match self.await_response(self.context(&self.options.bucket, "access"), request.send()).await {
             Err(StoreError::NotFound { .. }) => Err(StoreError::NoStore { location: self.location.clone() }),
             // Ignore other errors: these credentials may not be allowed to check the bucket.
             _ => {
@@ -317,7 +317,7 @@ impl S3Store {
         let head = self.head(key).await?;
         let Some(size) = head.content_length().and_then(|bytes| u64::try_from(bytes).ok()) else {
             return Err(errors::protocol_violation(
-                self.context(key.as_str(), "look at"),
+                self.context(key.as_str(), "stat"),
                 "an object without a length",
             ));
         };
@@ -382,7 +382,7 @@ impl S3Store {
         })
     }
 
-    /// An object from a listing, if it can be one of ours.
+    /// An object from a listing, if its name is a valid repository key.
     fn meta(&self, object: &Object, prefix: &str, is_encoded: bool) -> Option<ObjectMeta> {
         Some(ObjectMeta {
             key: self.key_of(object.key()?, prefix, is_encoded)?,
@@ -391,7 +391,7 @@ impl S3Store {
         })
     }
 
-    /// The key of an entry in a listing below `prefix`, if it can be one of ours.
+    /// The key of an entry in a listing below `prefix`, if it is a valid repository key.
     fn key_of(&self, text: &str, prefix: &str, is_encoded: bool) -> Option<ObjectKey> {
         let decoded = if is_encoded { decode(text)? } else { text.to_owned() };
         let key = ObjectKey::new(decoded.strip_prefix(&self.options.prefix)?).ok()?;

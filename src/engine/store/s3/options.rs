@@ -20,18 +20,18 @@ use crate::store::vault::{LockMode, LockPolicy};
 pub const OPTIONS: [(&str, &str); 15] = [
     ("endpoint", "the server's URL, if it is not AWS"),
     ("region", "the bucket's region"),
-    ("path-style", "true or false: the bucket is in the path, not in the host name"),
-    ("profile", "the profile of ~/.aws/config that credentials come from"),
+    ("path-style", "true or false: put the bucket name in the path instead of the host name"),
+    ("profile", "the profile in ~/.aws/config that provides the credentials"),
     ("ca-bundle", "a file of certificates (PEM) to trust (default: AWS_CA_BUNDLE)"),
-    ("proxy", "the URL of an HTTP proxy (default: HTTPS_PROXY and its relatives)"),
-    ("sse", "AES256, aws:kms or aws:kms:dsse: how the server encrypts what it stores"),
-    ("sse-kms-key", "the KMS key for that"),
+    ("proxy", "the URL of an HTTP proxy (default: HTTPS_PROXY and related variables)"),
+    ("sse", "AES256, aws:kms or aws:kms:dsse: the type of server-side encryption"),
+    ("sse-kms-key", "the KMS key for server-side encryption"),
     ("request-payer", "true or false: the requester pays"),
-    ("storage-class", "the storage class of packs of file contents; GLACIER and DEEP_ARCHIVE too"),
-    ("billed-for", "how long an object is billed at least (default: by its class; 90d at Wasabi)"),
+    ("storage-class", "the storage class of data packs, which may be GLACIER or DEEP_ARCHIVE"),
+    ("billed-for", "the minimum billed storage duration (default: by storage class; 90d at Wasabi)"),
     ("checksum", "crc32 (or on), crc32c, crc64nvme, or off for servers that refuse checksums"),
-    ("timeout", "how long the server may be silent (default: 30s)"),
-    ("lock", "governance or compliance: lock what a restore needs (Object Lock)"),
+    ("timeout", "how long to wait for an unresponsive server (default: 30s)"),
+    ("lock", "governance or compliance: lock the objects that a restore needs (Object Lock)"),
     ("lock-for", "how long a lock lasts after writing and after each renewal (default: 30d)"),
 ];
 
@@ -40,7 +40,7 @@ const PREFIX_MAX_BYTES: usize = 512;
 /// How long a server may be silent, by default.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
-/// The limit of the options that set one of the three time limits.
+/// Maximum value of the separate connect, response and transfer timeouts.
 const SINGLE_TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
 /// How long objects are locked by default.
 const LOCK_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
@@ -49,7 +49,7 @@ const LOCK_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct S3Options {
     pub bucket: String,
-    /// The beginning of every key: empty, or ending in `/`.
+    /// The prefix of every key: empty, or ending in `/`.
     pub prefix: String,
     pub endpoint: Option<String>,
     pub region: Option<String>,
@@ -71,7 +71,7 @@ pub struct S3Options {
     pub checksum: Option<ChecksumAlgorithm>,
     /// How long the server may be silent: before a connection, a response, or the next piece of a body.
     pub timeout: Duration,
-    /// Limits that replace `timeout` for one of these three.
+    /// Timeouts that override `timeout` for connecting, the response or the transfer.
     pub connect_timeout: Option<Duration>,
     pub first_byte_timeout: Option<Duration>,
     pub stall_timeout: Option<Duration>,
@@ -119,12 +119,12 @@ impl S3Options {
         let mut dependent = DependentOptions::default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let value = decode(value).ok_or_else(|| format!("the value of `{name}` is not understood"))?;
+            let value = decode(value).ok_or_else(|| format!("the value of `{name}` is invalid"))?;
             if value.is_empty() {
                 return Err(format!("the option `{name}` has no value"));
             }
             if seen.contains(&name) {
-                return Err(format!("the option `{name}` is given twice"));
+                return Err(format!("the option `{name}` is specified twice"));
             }
             seen.push(name);
             options.set(name, value, &mut dependent)?;
@@ -145,11 +145,11 @@ impl S3Options {
             "sse" if ["AES256", "aws:kms", "aws:kms:dsse"].contains(&value.as_str()) => {
                 self.sse = Some(value)
             }
-            "sse" => return Err("`sse` is AES256, aws:kms or aws:kms:dsse".into()),
+            "sse" => return Err("`sse` must be AES256, aws:kms or aws:kms:dsse".into()),
             "sse-kms-key" if value.bytes().all(|byte| byte.is_ascii_graphic()) => {
                 self.sse_kms_key = Some(value)
             }
-            "sse-kms-key" => return Err("`sse-kms-key` is the id, alias or ARN of a key".into()),
+            "sse-kms-key" => return Err("`sse-kms-key` must be the id, alias or ARN of a key".into()),
             "request-payer" => self.request_payer = parse_choice(name, &value, ["true", "false"])?,
             "storage-class" => self.storage_class = Some(checked_word(name, value)?),
             "billed-for" => {
@@ -158,7 +158,7 @@ impl S3Options {
             "checksum" => self.checksum = checksum(&value)?,
             "timeout" => self.timeout = parse_duration(name, &value, TIMEOUT_MAX)?,
             "lock" => {
-                dependent.lock = Some(LockMode::parse(&value).ok_or("`lock` is governance or compliance")?)
+                dependent.lock = Some(LockMode::parse(&value).ok_or("`lock` must be governance or compliance")?)
             }
             "lock-for" => dependent.lock_for = Some(parse_duration(name, &value, Duration::MAX)?),
             // The rest are former options: see `settings::former`.
@@ -168,7 +168,7 @@ impl S3Options {
             "stall-timeout" => self.stall_timeout = single_timeout()?,
             "lock-renew" => dependent.lock_renew = Some(parse_duration(name, &value, Duration::MAX)?),
             "conditional" if ["auto", "server", "single-writer", "time-based"].contains(&value.as_str()) => {}
-            "conditional" => return Err("`conditional` is server, time-based or single-writer".into()),
+            "conditional" => return Err("`conditional` must be server, time-based or single-writer".into()),
             "settle" => _ = single_timeout()?,
             _ => return Err(unknown_option(name)),
         }
@@ -186,7 +186,7 @@ impl S3Options {
         if let Some(class) = self.other_class.as_deref().filter(|class| ArchiveClass::parse(class).is_some())
         {
             return Err(format!(
-                "beside `storage-class-packs`, `storage-class` cannot be {class}: every command reads such \
+                "with `storage-class-packs`, `storage-class` cannot be {class}: every command reads those \
                  objects"
             ));
         }
@@ -274,8 +274,8 @@ pub fn with_option(url: &str, name: &str, value: &str) -> String {
 
 fn no_credentials(place: &str) -> String {
     format!(
-        "credentials do not belong in {place}: give them as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, \
-        or as a profile in ~/.aws"
+        "credentials are not allowed in {place}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, \
+        or use a profile in ~/.aws"
     )
 }
 
@@ -291,11 +291,11 @@ fn unknown_option(name: &str) -> String {
         .max_by(|left, right| left.0.total_cmp(&right.0));
     match closest {
         Some((similarity, known)) if similarity > 0.8 => {
-            format!("there is no option `{shown}`; did you mean `{known}`?")
+            format!("unknown option `{shown}`; did you mean `{known}`?")
         }
         _ => {
             let names: Vec<&str> = OPTIONS.iter().map(|(name, _)| *name).collect();
-            format!("there is no option `{shown}`; there are {}", names.join(", "))
+            format!("unknown option `{shown}`; valid options are {}", names.join(", "))
         }
     }
 }
@@ -304,11 +304,11 @@ fn checked_bucket(bucket: &str) -> Result<String, String> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
     let edges = |c: char| c.is_ascii_alphanumeric();
     match bucket.len() {
-        0 => Err("an S3 URL has the form s3://BUCKET/PREFIX".into()),
+        0 => Err("an S3 URL must have the form s3://BUCKET/PREFIX".into()),
         3..=63 if bucket.bytes().all(allowed) && bucket.starts_with(edges) && bucket.ends_with(edges) => {
             Ok(bucket.to_owned())
         }
-        _ => Err("a bucket's name has 3 to 63 letters, digits, dots and dashes".into()),
+        _ => Err("a bucket name must consist of 3 to 63 letters, digits, dots and dashes".into()),
     }
 }
 
@@ -320,9 +320,9 @@ fn checked_prefix(prefix: &str) -> Result<String, String> {
     // Validate below a dummy folder, because `tmp` is a valid prefix but not a valid key.
     let fault = ObjectKey::new(format!("p/{prefix}")).err();
     match fault {
-        Some(_) => Err("a prefix has letters, digits and . _ @ : + - between single slashes".into()),
+        Some(_) => Err("a prefix may contain only letters, digits and . _ @ : + - between single slashes".into()),
         None if prefix.len() > PREFIX_MAX_BYTES => {
-            Err(format!("a prefix has no more than {PREFIX_MAX_BYTES} bytes"))
+            Err(format!("a prefix must not exceed {PREFIX_MAX_BYTES} bytes"))
         }
         None => Ok(format!("{prefix}/")),
     }
@@ -336,7 +336,7 @@ fn checked_url(name: &str, value: String) -> Result<String, String> {
     }
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]%".contains(&byte);
     if host.is_empty() || !host.bytes().all(allowed) {
-        return Err(format!("`{name}` has the form http://HOST:PORT or https://HOST:PORT"));
+        return Err(format!("`{name}` must have the form http://HOST:PORT or https://HOST:PORT"));
     }
     Ok(value.trim_end_matches('/').to_owned())
 }
@@ -345,14 +345,14 @@ fn checked_word(name: &str, value: String) -> Result<String, String> {
     if value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)) {
         return Ok(value);
     }
-    Err(format!("`{name}` has letters, digits and dashes only"))
+    Err(format!("`{name}` may contain only letters, digits and dashes"))
 }
 
 /// True for the first of the two words, false for the second.
 fn parse_choice(name: &str, value: &str, words: [&str; 2]) -> Result<bool, String> {
     match words.iter().position(|word| *word == value) {
         Some(at) => Ok(at == 0),
-        None => Err(format!("`{name}` is {} or {}", words[0], words[1])),
+        None => Err(format!("`{name}` must be {} or {}", words[0], words[1])),
     }
 }
 
@@ -362,7 +362,7 @@ fn checksum(value: &str) -> Result<Option<ChecksumAlgorithm>, String> {
         "crc32c" => Ok(Some(ChecksumAlgorithm::Crc32c)),
         "crc64nvme" => Ok(Some(ChecksumAlgorithm::Crc64Nvme)),
         "off" => Ok(None),
-        _ => Err("`checksum` is on or off, or one of crc32, crc32c and crc64nvme".into()),
+        _ => Err("`checksum` must be on or off, or one of crc32, crc32c and crc64nvme".into()),
     }
 }
 

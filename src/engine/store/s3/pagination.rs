@@ -58,7 +58,7 @@ impl PaginationGuard {
         self.empty = if objects <= self.objects { self.empty + 1 } else { 0 };
         self.objects = self.objects.max(objects);
         if self.empty > EMPTY_PAGES_MAX || objects > LIST_MAX_OBJECTS {
-            return Err("a listing without an end");
+            return Err("a listing that never ends");
         }
         // Check for duplicates again once the count has doubled.
         if self.is_dedup_due(objects) {

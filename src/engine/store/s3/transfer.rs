@@ -26,7 +26,7 @@ const PIECE_BYTES: usize = 64 << 10;
 const PROGRESS_MIN_BYTES: u64 = 16 << 10;
 /// Timeout multiplier for the response to an upload.
 const BUFFERED_FACTOR: u32 = 3;
-/// Maximum memory preallocated on the strength of a `Content-Length` header.
+/// Maximum memory preallocated based on a `Content-Length` header.
 const RESERVE_MAX_BYTES: u64 = 64 << 20;
 
 /// Why a transfer was aborted.

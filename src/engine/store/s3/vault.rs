@@ -60,7 +60,7 @@ impl S3Store {
             {
                 let why = format!(
                     "the bucket does not accept locked objects ({message}); enable Object Lock for it, or \
-                    leave out `lock`"
+                    remove the `lock` option"
                 );
                 StoreError::Unsupported { location: self.location.clone(), why }
             }
@@ -73,12 +73,12 @@ impl S3Store {
         let bucket = &self.options.bucket;
         let request = client.get_bucket_versioning().bucket(bucket).send();
         let versioning =
-            match self.await_response(self.context("the bucket's versioning", "look at"), request).await {
+            match self.await_response(self.context("the bucket's versioning", "query"), request).await {
                 Ok(answer) => Some(answer.status() == Some(&BucketVersioningStatus::Enabled)),
                 Err(error) => support_from_error(error)?,
             };
         let request = client.get_object_lock_configuration().bucket(bucket).send();
-        let answer = self.await_response(self.context("the bucket's Object Lock", "look at"), request).await;
+        let answer = self.await_response(self.context("the bucket's Object Lock", "query"), request).await;
         let (object_lock, default_retention) = match answer {
             Ok(answer) => {
                 let lock = answer.object_lock_configuration();
@@ -165,7 +165,7 @@ impl S3Store {
         for version in &mut found {
             version.modified = ulid_time(&version.id, now).unwrap_or(version.modified);
         }
-        // Random ids could pass for those of SeaweedFS, but not all of them.
+        // A random id may look like a SeaweedFS id by chance, so require all ids to match.
         let times: Option<Vec<Timestamp>> = found.iter().map(seaweed_time).collect();
         found.iter_mut().zip(times.iter().flatten()).for_each(|(version, time)| version.modified = *time);
         newest_first(&mut found);
@@ -180,7 +180,7 @@ impl S3Store {
         id: Option<&VersionId>,
     ) -> Result<Option<ObjectRetention>, StoreError> {
         let request = request!(self, get_object_retention, key).set_version_id(id.map(|id| id.0.clone()));
-        let context = self.context(key.as_str(), "look at the retention of");
+        let context = self.context(key.as_str(), "read the retention of");
         let sent = async {
             match request.send().await {
                 Err(error) if error.raw_response().is_some_and(has_wrong_root) => Ok(None),

@@ -27,8 +27,8 @@ const DOMAINS: [(&str, S3Vendor); 4] = [
     ("storage.googleapis.com", S3Vendor::Google),
 ];
 
-/// Detects the vendor from the response for a missing object. A proxy replaces the header `Server`, but not the ids of
-/// a request.
+/// Detects the vendor from the response for a missing object. A proxy replaces the `Server` header, but not the
+/// request id headers.
 fn from_response(answer: &HttpResponse) -> Option<S3Vendor> {
     let header = |name: &str| answer.headers().get(name).unwrap_or_default();
     let (server, request, host) = (header("server"), header("x-amz-request-id"), header("x-amz-id-2"));
@@ -73,7 +73,7 @@ impl S3Store {
     pub fn owner_and_policy(&self) -> StoreFuture<'_, (String, Option<String>)> {
         Box::pin(async move {
             let (client, bucket) = (self.client().await?, &self.options.bucket);
-            let context = self.context("the bucket's owner and policy", "look at");
+            let context = self.context("the bucket's owner and policy", "query");
             let acl = self.await_response(context, client.get_bucket_acl().bucket(bucket).send()).await?;
             let owner = acl
                 .owner

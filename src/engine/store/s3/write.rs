@@ -72,7 +72,7 @@ impl S3Store {
                     tokio::time::sleep(pause).await;
                     pause *= 2;
                 }
-                // A policy may demand the condition by now.
+                // The bucket policy may have changed to require the condition.
                 Err(StoreError::Denied { .. }) if omits_condition => omits_condition = false,
                 Ok(()) if is_conditional == was_refused => {
                     // A stale marker file only costs requests.
@@ -172,7 +172,7 @@ impl S3Store {
     /// Creates the bucket unless it exists.
     pub(super) async fn make_bucket(&self, client: &Client) -> Result<(), StoreError> {
         let bucket = &self.options.bucket;
-        let context = self.context(bucket, "look at the bucket");
+        let context = self.context(bucket, "access the bucket");
         match self.await_response(context, client.head_bucket().bucket(bucket).send()).await {
             Err(StoreError::NotFound { .. } | StoreError::NoStore { .. }) => {}
             // Credentials that cannot check the bucket may still write to it. If not, the write will fail.
@@ -192,7 +192,7 @@ impl S3Store {
             .bucket(bucket)
             .set_object_lock_enabled_for_bucket(locks)
             .set_create_bucket_configuration(location);
-        match self.await_response(self.context(bucket, "make the bucket"), request.send()).await {
+        match self.await_response(self.context(bucket, "create the bucket"), request.send()).await {
             Ok(_) => Ok(()),
             Err(StoreError::Service { code, .. }) if &*code == "BucketAlreadyOwnedByYou" => Ok(()),
             Err(error) => Err(error),

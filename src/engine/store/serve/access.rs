@@ -20,7 +20,7 @@ pub struct AccessPolicy {
     pub roles: Option<Vec<Role>>,
     /// What those roles may do.
     pub grants: Vec<ObjectGrant>,
-    /// An object is held in memory until it is whole.
+    /// Maximum object size. Each object is buffered in memory until it is complete.
     pub object_max_bytes: u64,
 }
 
@@ -44,12 +44,12 @@ impl AccessPolicy {
     pub fn authorize(&self, request: &ServeRequest) -> Result<AuthorizedRequest, RemoteError> {
         let invalid = |why: String| Err(RemoteError::Invalid { why });
         if request.bytes > 0 && !matches!(request.op, ServeOp::Create | ServeOp::Put) {
-            return invalid("this request takes no body".into());
+            return invalid("this request must not have a body".into());
         }
         if request.bytes > self.object_max_bytes {
             let max = self.object_max_bytes;
             return invalid(format!(
-                "the server takes no object of more than {max} bytes; see its --object-max"
+                "the server rejects objects larger than {max} bytes; see its --object-max option"
             ));
         }
         let key = || ObjectKey::new(request.key.as_str()).map_err(RemoteError::from);
@@ -73,14 +73,14 @@ impl AccessPolicy {
             }
             ServeOp::Delete => AuthorizedRequest::Delete(key_to(ObjectAction::Delete)?),
             ServeOp::Unknown => {
-                return invalid("the server does not know this request; update its Lifeboat".into());
+                return invalid("the server does not support this request; update Lifeboat on the server".into());
             }
         })
     }
 
     fn denial(&self) -> RemoteError {
         let roles: Vec<&str> = self.roles.iter().flatten().map(|role| role.as_str()).collect();
-        RemoteError::Denied { why: format!("this key has the rights of a {}", roles.join(" and a ")) }
+        RemoteError::Denied { why: format!("this key has the permissions of a {}", roles.join(" and a ")) }
     }
 
     /// Rejects a writer's keys that would be harmless in a bucket: in a directory, a file named `packs/ab` would keep
@@ -113,7 +113,7 @@ impl AccessPolicy {
         let is_writer =
             self.roles.as_ref().is_some_and(|roles| roles.iter().all(|role| *role == Role::Writer));
         if is_writer && (!fits || key.is_junk()) {
-            return Err(RemoteError::Denied { why: "a repository has no such name".into() });
+            return Err(RemoteError::Denied { why: "this name is not valid in a repository".into() });
         }
         Ok(key)
     }

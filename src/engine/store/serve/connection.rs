@@ -63,7 +63,7 @@ impl SshSession for ServeConnection {
             }
             Err(_) => {
                 let received = String::from_utf8_lossy(&line[..line.len().min(200)]);
-                let why = format!("in place of `lifeboat serve`, the server says: {}", received.trim());
+                let why = format!("expected `lifeboat serve`, but the server says: {}", received.trim());
                 return Err(RemoteError::Login { why });
             }
         };
@@ -72,7 +72,7 @@ impl SshSession for ServeConnection {
         }
         if welcome.lifeboat != VERSION {
             let why = format!(
-                "the server speaks version {} of the protocol; update this Lifeboat",
+                "the server uses protocol version {}; update Lifeboat on this machine",
                 welcome.lifeboat
             );
             return Err(RemoteError::Invalid { why });
@@ -125,14 +125,14 @@ async fn read_all(mut input: BufReader<ChildStdout>, waiting: PendingReplies) {
     *waiting.lock() = None;
 }
 
-/// Hands one reply to its request; `None` if no other can follow.
+/// Dispatches one reply to its request; `None` if no further reply can be read.
 async fn read_reply(input: &mut BufReader<ChildStdout>, waiting: &PendingReplies) -> Option<()> {
     let reply: ServeReply = wire::decode(&read_line(input).await.ok()?).ok()?;
     let (max_bytes, sender) = waiting.lock().as_mut()?.remove(&reply.id)?;
     let announced_bytes = reply.bytes;
     // Send errors are ignored: a cancelled request has no receiver.
     if announced_bytes > max_bytes {
-        let _ = sender.send(Err(RemoteError::lost("the server announced more bytes than were asked for")));
+        let _ = sender.send(Err(RemoteError::lost("the server announced more bytes than were requested")));
         return None;
     }
     let mut body = Vec::with_capacity(announced_bytes.min(RESERVED_MAX_BYTES) as usize);

@@ -39,13 +39,13 @@ pub struct ServedStore {
 }
 
 impl ServedStore {
-    /// Connects when it is first used. `create` asks for the directory to be made if it is missing.
+    /// Connects when it is first used. `create` asks the server to create the directory if it is missing.
     pub fn new(address: SshAddress, tuning: &SshOptions, create: bool) -> Self {
         let (facts, lacks_exclusive_create) = Default::default();
         Self { pool: SshPool::new(address, tuning.clone(), create), facts, lacks_exclusive_create }
     }
 
-    /// Sends one request, and returns the body of its reply. `range.end` is also the bound of a whole object.
+    /// Sends one request, and returns the body of its reply. `range.end` is also the size limit for a whole object.
     async fn request(
         &self,
         action: StoreOperation,
@@ -83,7 +83,7 @@ impl ServedStore {
         asking.await
     }
 
-    /// The objects that the server names for `key`. A listing is checked like a local one.
+    /// The objects that the server lists for `key`. A listing is checked like a local one.
     async fn objects(&self, action: StoreOperation, key: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         let body = self.request(action, key, 0..0, Bytes::new()).await?;
         let entries: Vec<ListedObject> =
@@ -101,7 +101,7 @@ impl ServedStore {
     }
 
     fn malformed_reply(&self, action: StoreOperation, key: &str) -> StoreError {
-        RemoteError::failed("its answer makes no sense").into_error(self.location(), key, action.as_str())
+        RemoteError::failed("the reply is malformed").into_error(self.location(), key, action.as_str())
     }
 
     fn mutate<'a>(&'a self, action: StoreOperation, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {

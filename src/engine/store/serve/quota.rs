@@ -41,11 +41,11 @@ impl HostQuota {
     ) -> Result<(), RemoteError> {
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => RemoteError::Full,
-            _ => RemoteError::failed(format!("cannot keep the ledger of the quota: {error}")),
+            _ => RemoteError::failed(format!("cannot update the quota ledger: {error}")),
         };
         let ledger = self.open(directory).map_err(failed)?;
         if store.blocking_stat(key).is_ok() {
-            // A repeated create adds nothing, and its client needs to hear that the object is there.
+            // A repeated create adds nothing, and its client must get `AlreadyExists`.
             return write();
         }
         let charge = bytes.max(1).next_multiple_of(BLOCK_BYTES);
@@ -77,7 +77,7 @@ impl HostQuota {
         let tmp = directory.join(RESERVED_SEGMENT);
         DirBuilder::new().recursive(true).mode(0o700).create(&tmp)?;
         if tmp.symlink_metadata()?.is_symlink() {
-            return Err(io::Error::other("tmp is a link"));
+            return Err(io::Error::other("tmp is a symbolic link"));
         }
         let ledger = lock::open(&tmp.join(format!("quota-{}", self.host)))?;
         ledger.lock()?;

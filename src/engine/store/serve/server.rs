@@ -66,11 +66,11 @@ impl Drop for BudgetPermit<'_> {
 }
 
 impl StoreServer {
-    /// Serves one client until its input ends. An error means that it broke the protocol, or has gone.
+    /// Serves one client until its input ends. An error means that it broke the protocol, or disconnected.
     pub fn serve(&self, mut input: impl BufRead, mut output: impl Write + Send) -> io::Result<()> {
-        // An SFTP client would wait for an answer, and this side for the end of its line.
+        // An SFTP client would deadlock: it waits for a response, while the server waits for a newline.
         if input.fill_buf()?.first().is_some_and(|byte| *byte != b'{') {
-            return Err(io::Error::other("this key is for Lifeboat alone: use an ssh:// address"));
+            return Err(io::Error::other("this key is restricted to Lifeboat: use an ssh:// address"));
         }
         let Some(hello) = wire::read::<ClientHello>(&mut input)? else { return Ok(()) };
         let store = self.open(&hello);
@@ -87,13 +87,13 @@ impl StoreServer {
     fn open(&self, hello: &ClientHello) -> Result<DirectoryStore, RemoteError> {
         if !hello.lifeboat.contains(&VERSION) {
             let why =
-                format!("the server speaks version {VERSION} of the protocol; update the older Lifeboat");
+                format!("the server uses protocol version {VERSION}; update the older Lifeboat");
             return Err(RemoteError::Invalid { why });
         }
         // Subdirectories are refused too: permissions match keys relative to the root.
         let real = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).ok();
         if real(Path::new(&hello.path)).is_none_or(|meant| Some(meant) != real(&self.directory)) {
-            let why = format!("this key is for {} and no other directory", self.directory.display());
+            let why = format!("this key is restricted to the directory {}", self.directory.display());
             return Err(RemoteError::Invalid { why });
         }
         if hello.create && self.access.allows(ObjectAction::Create, ObjectKind::Config.prefix()) {
@@ -140,7 +140,7 @@ impl StoreServer {
                 }
                 let (id, reply) = (request.id, &reply);
                 thread::Builder::new().spawn_scoped(scope, move || {
-                    // If the client has gone, the input ends too.
+                    // If the client has disconnected, the input ends too.
                     let _ = reply(id, self.execute(store, job, body.into()));
                     drop(permit);
                 })?;
@@ -172,7 +172,7 @@ impl StoreServer {
     }
 }
 
-/// The size of the answer to `job`, roughly.
+/// The approximate size of the reply to `job`.
 fn estimated_reply_bytes(store: &DirectoryStore, job: &AuthorizedRequest) -> u64 {
     let size = |key: &ObjectKey| store.blocking_stat(key).map_or(0, |meta| meta.size);
     match job {

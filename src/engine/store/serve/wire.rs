@@ -19,9 +19,9 @@ pub const LINE_MAX_BYTES: u64 = 8 << 10;
 /// The client's first message.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ClientHello {
-    /// The versions that the client speaks.
+    /// The versions that the client supports.
     pub lifeboat: Vec<u32>,
-    /// The directory that the client means, so that a wrong address is not served from another.
+    /// The directory that the client expects, so that the server can reject a wrong address.
     pub path: String,
     #[serde(default)]
     pub create: bool,
@@ -30,12 +30,12 @@ pub struct ClientHello {
 /// The server's first message.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ServerHello {
-    /// The version that is spoken.
+    /// The protocol version in use.
     pub lifeboat: u32,
     /// Absent if everything is allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roles: Option<Vec<Role>>,
-    /// Why the server hangs up.
+    /// Why the server closes the connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<RemoteError>,
 }
@@ -66,7 +66,7 @@ pub struct ServeRequest {
     /// Where a range begins.
     #[serde(default)]
     pub start: u64,
-    /// Where a range ends, or the bound of a whole object.
+    /// Where a range ends, or the size limit for a whole object.
     #[serde(default)]
     pub end: u64,
 }
@@ -93,7 +93,7 @@ pub fn encode(message: &impl Serialize) -> Vec<u8> {
     line
 }
 
-/// The message in a `line` that was read up to its end or the bound.
+/// Parses a `line` that was read up to its newline or the length limit.
 pub(crate) fn decode<T: DeserializeOwned>(line: &[u8]) -> io::Result<T> {
     let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
     match line.last() {

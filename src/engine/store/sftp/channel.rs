@@ -40,7 +40,7 @@ pub(crate) struct SftpChannel {
 }
 
 impl SftpChannel {
-    /// Greets the server, and returns the names of its extensions too.
+    /// Performs the handshake; also returns the names of the server's extensions.
     pub(crate) async fn begin(
         input: ChildStdout,
         mut output: ChildStdin,

@@ -68,7 +68,7 @@ impl SftpSession {
             SftpRequest::new(PacketType::Extended).string(STATVFS).string(self.path("")),
         );
         let disk = if self.has_statvfs { asking.await.ok() } else { None };
-        // Other uploads have failed too, and their drafts are gone again.
+        // Other uploads have failed too, and their drafts have since been removed.
         let needed_bytes = bytes.saturating_mul(8).saturating_add(reserve::BYTES as u64);
         match disk {
             Some([.., flags]) if flags & READ_ONLY != 0 => RemoteError::ReadOnly,
@@ -78,7 +78,7 @@ impl SftpSession {
                 RemoteError::Full
             }
             _ => RemoteError::failed(format!(
-                "{why} (SFTP gives no reason; a full disk or quota is the usual one)"
+                "{why} (SFTP gives no reason; a full disk or quota is the usual cause)"
             )),
         }
     }

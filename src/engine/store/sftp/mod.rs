@@ -35,7 +35,7 @@ pub struct SftpStore {
 }
 
 impl SftpStore {
-    /// Connects when it is first used. `create` makes the directory if it is missing.
+    /// Connects when it is first used. `create` creates the directory if it is missing.
     pub fn new(address: SshAddress, tuning: &SshOptions, create: bool) -> Self {
         Self { pool: SshPool::new(address, tuning.clone(), create), shared: SftpSharedState::default() }
     }

@@ -16,7 +16,7 @@ use crate::store::ssh::error::RemoteError;
 
 /// Maximum memory preallocated for a size that the server announces.
 const RESERVED_MAX_BYTES: u64 = 64 << 20;
-/// A reply holds about a hundred entries; this many are asked for at once, at first and at most.
+/// Initial and maximum number of pipelined READDIR requests. Each reply has about a hundred entries.
 const PAGES: (usize, usize) = (2, 64);
 
 pub(crate) enum ReadExtent {
@@ -54,7 +54,7 @@ impl SftpSession {
         }
         if ignore_refusal(checking.await)?.and_then(|open| open.size).is_some_and(|open| open != size) {
             return Err(RemoteError::Failed {
-                why: "it was replaced while it was opened".into(),
+                why: "the file was replaced while it was being opened".into(),
                 is_transient: true,
             });
         }
@@ -128,12 +128,12 @@ impl SftpSession {
             Ok(entries) if entries.is_empty() => {
                 match self.raw.lstat(format!("{}/.", self.path(folder))).await {
                     Err(error) if status_of(&error) == Some(StatusCode::PermissionDenied) => {
-                        Err(RemoteError::Denied { why: format!("the directory {folder} cannot be entered") })
+                        Err(RemoteError::Denied { why: format!("cannot enter the directory {folder}") })
                     }
                     _ => Ok(entries),
                 }
             }
-            // Servers differ in what they answer for a file.
+            // Servers differ in the error they return for a file.
             Err(fault @ RemoteError::Failed { .. }) => {
                 let found = ignore_refusal(self.raw.lstat(self.path(folder)).await)?;
                 if found.is_some_and(|found| found.file_type() == FileType::File) {
@@ -165,7 +165,7 @@ impl SftpSession {
                             return Err(RemoteError::NotFound);
                         }
                         return Err(RemoteError::Failed {
-                            why: "its listing broke off".into(),
+                            why: "the directory listing ended early".into(),
                             is_transient: true,
                         });
                     }
@@ -191,7 +191,7 @@ fn meta(key: &ObjectKey, attributes: &SftpAttributes) -> Result<ObjectMeta, Remo
         (FileType::Dir, _) => Err(RemoteError::NotFound),
         (FileType::Symlink | FileType::Other, _) => Err(RemoteError::NotAFile),
         _ => Err(RemoteError::Invalid {
-            why: "the server does not give the kind and size of its files".into(),
+            why: "the server does not report file types and sizes".into(),
         }),
     }
 }
@@ -235,7 +235,7 @@ pub(crate) async fn list(sftp: Arc<SftpSession>, prefix: &str) -> Result<Vec<Obj
             }
         }
     }
-    // A store whose disk has gone away is not an empty one.
+    // A store whose disk has disappeared must not look empty.
     match root_stat.await.map_err(RemoteError::from) {
         Err(RemoteError::NotFound) => return Err(RemoteError::NoStore),
         looked => drop(looked?),

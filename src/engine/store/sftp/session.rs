@@ -41,7 +41,7 @@ pub(crate) struct SftpSession {
     handles: Semaphore,
 }
 
-/// A request that is on its way.
+/// A request in flight.
 pub(crate) type SentRequest<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Sends a request now, to be awaited later or never. The server gets requests in the order of these calls.
@@ -123,7 +123,7 @@ impl SshSession for SftpSession {
     ) -> Result<Self, RemoteError> {
         let (raw, extensions) = SftpChannel::begin(input, output)
             .await
-            .map_err(|_| RemoteError::lost("the server did not answer in SFTP"))?;
+            .map_err(|_| RemoteError::lost("the server did not respond with SFTP"))?;
         let has = |extension: &str| extensions.iter().any(|name| name == extension);
         let (limits, root) = {
             let root_stat = send(raw.stat(address.path.clone()));
@@ -172,7 +172,7 @@ impl SftpSession {
         self.handles.acquire_many(count).await.map_err(|_| RemoteError::lost("the SFTP session has ended"))
     }
 
-    /// A new entry's mode is given when it is made, because some servers refuse to change it.
+    /// A new entry's mode is set at creation, because some servers refuse to change it.
     fn mode(&self, mode: u32) -> Option<u32> {
         Some(if self.is_shared { mode | (mode >> 3) } else { mode })
     }
@@ -222,7 +222,7 @@ impl SftpSession {
         }
     }
 
-    /// Makes the root and its missing parents, durably.
+    /// Creates the root and its missing parents, durably.
     async fn make_root(&self) -> Result<(), RemoteError> {
         let root = self.root.as_str();
         let ends = root.match_indices('/').map(|(at, _)| at).filter(|at| *at > 0).chain([root.len()]);
@@ -237,7 +237,7 @@ impl SftpSession {
                 }
             } else if ignore_refusal(self.raw.stat(path).await)?.is_none() {
                 return Err(RemoteError::failed(format!(
-                    "this account cannot make the directory {path}; a path below its home directory is written \
+                    "this account cannot create the directory {path}; for a path in its home directory, use \
                      sftp://USER@HOST/~/PATH"
                 )));
             }

@@ -90,7 +90,7 @@ impl SftpSession {
         };
         match written {
             Err(RemoteError::NotFound) => {
-                Err(RemoteError::failed("its directory or its temporary file has vanished"))
+                Err(RemoteError::failed("the directory or the temporary file has vanished"))
             }
             Err(RemoteError::Failed { why, .. }) => {
                 Err(self.explain_failure(&why, writing.body.len() as u64).await)
@@ -143,7 +143,7 @@ impl SftpSession {
         }
         let file = opening.await;
         if ignore_refusal(target_stat.await)?.is_some() && !replace {
-            // It may be this writer's own, from a connection that ended before the folder was synced.
+            // The existing file may be this writer's own, from a connection that ended before the folder was synced.
             self.sync_all(&directories).await?;
             return Err(RemoteError::Exists);
         }
@@ -154,7 +154,7 @@ impl SftpSession {
         }
         // The object that it replaces may still be repairable.
         if replace && !self.file_starts_with(draft, body).await? {
-            return Err(RemoteError::failed("its disk gives back other bytes than were written"));
+            return Err(RemoteError::failed("the data read back from its disk differs from the data written"));
         }
         self.rename_into_place(draft, &target, replace, &directories).await.map_err(denied)?;
         lock(&shared.durable).insert(folder.to_owned());
@@ -182,7 +182,7 @@ impl SftpSession {
         closing.await.map(|()| is_synced)
     }
 
-    /// Gives a draft its name, and syncs the `directories` that lead to it.
+    /// Renames a draft into place, and syncs the `directories` that lead to it.
     async fn rename_into_place(
         &self,
         draft: &str,
@@ -247,7 +247,7 @@ fn ancestry(key: &ObjectKey) -> Vec<&str> {
     [""].into_iter().chain(name.match_indices('/').map(|(at, _)| &name[..at])).collect()
 }
 
-/// Runs `work`, and `chore` beside it, until both are done.
+/// Runs `work` and `chore` concurrently until both are done.
 async fn join<T>(work: impl Future<Output = T>, chore: impl Future<Output = ()>) -> T {
     let (mut work, mut chore) = (std::pin::pin!(work), std::pin::pin!(chore));
     let mut is_done = false;

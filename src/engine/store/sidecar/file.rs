@@ -93,7 +93,7 @@ impl Sidecar {
         is_intact.then(|| Self { layout, head, table, bytes: bytes.clone() })
     }
 
-    /// Whether `shard` has the checksum of the shard `number`. Parity is numbered on from the object's shards.
+    /// Whether `shard` has the checksum of the shard `number`. Parity shards are numbered after the object's shards.
     fn matches_checksum(&self, number: usize, shard: &[u8]) -> bool {
         self.table.as_chunks().0.get(number) == Some(&checksum(shard))
     }
@@ -163,7 +163,7 @@ impl Sidecar {
         Ok(patch)
     }
 
-    /// The object that this file describes, made from the `damaged` one; `None` if too much is lost.
+    /// Reconstructs the original object from its `damaged` bytes; `None` if too much is lost.
     pub fn reconstruct(&self, damaged: &[u8]) -> Option<Bytes> {
         // This also bounds the memory that a forged header can ask for.
         if self.layout.object_bytes > (damaged.len() + self.bytes.len()) as u64 {

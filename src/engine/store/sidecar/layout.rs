@@ -13,7 +13,7 @@ pub(crate) const CHECKSUM_BYTES: usize = 8;
 pub(crate) const HEAD_BYTES: usize = 24 + START_BYTES + CHECKSUM_BYTES;
 const SHARD_MAX_BYTES: usize = 64 << 10;
 const SHARDS_MAX: u64 = 1 << 15;
-/// Shards are as small as this number allows: the more there are, the more scattered errors can be repaired.
+/// Target number of shards. With more and smaller shards, more scattered errors can be repaired.
 const SHARDS_TARGET: u64 = 512;
 /// Parity always covers a burst error of this length, at any offset.
 const BURST_BYTES: usize = 16 << 10;
@@ -60,7 +60,7 @@ impl ShardLayout {
         self.object_bytes.div_ceil(self.shard_bytes as u64) as usize
     }
 
-    /// Where `count` shards from the number `first` on lie in the object. Its last shard may be short.
+    /// The byte range in the object of `count` shards, starting at shard `first`. The last shard may be short.
     pub(crate) fn span(self, first: usize, count: usize) -> Range<usize> {
         first * self.shard_bytes..((first + count) * self.shard_bytes).min(self.object_bytes as usize)
     }
@@ -70,7 +70,7 @@ impl ShardLayout {
         (self.object_shards() + self.parity_shards) * CHECKSUM_BYTES
     }
 
-    /// Where the copy or the parity lies in the sidecar.
+    /// The byte range of the copy or the parity in the sidecar.
     pub(crate) fn body(self) -> Range<usize> {
         let start = HEAD_BYTES + self.table_bytes();
         let parity_bytes = self.parity_shards * self.shard_bytes;
@@ -81,7 +81,7 @@ impl ShardLayout {
         (self.body().end + self.body().start) as u64
     }
 
-    /// No sidecar for an object of up to `object_bytes` is larger.
+    /// The maximum sidecar size for an object of up to `object_bytes`.
     pub(crate) fn file_max_bytes(object_bytes: u64) -> u64 {
         object_bytes.saturating_add(object_bytes / 64 + SECTOR_BYTES as u64)
     }

@@ -16,7 +16,7 @@ impl Client {
         ShardLayout::choose(sidecar, self.parity_ratio?, object_bytes)
     }
 
-    /// Like [`Client::layout`], for a new object.
+    /// Like [`Client::sidecar_layout`], for a new object.
     pub(crate) fn sidecar_layout_of(&self, key: &ObjectKey, object_bytes: u64) -> Option<ShardLayout> {
         self.sidecar_layout(sidecar::kind_for(key)?, object_bytes)
     }

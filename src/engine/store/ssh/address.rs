@@ -9,12 +9,12 @@ use crate::base::hex::percent_decode;
 /// Hosted storage allows about ten connections for an account, and a second command may be running.
 const CONNECTIONS_DEFAULT: usize = 5;
 const CONNECTIONS_MAX: usize = 32;
-const NO_PASSWORD: &str = "an address holds no password; log in with a key";
+const NO_PASSWORD: &str = "the address must not contain a password; log in with a key";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SshProtocol {
     Sftp,
-    /// That of `lifeboat serve`.
+    /// The protocol of `lifeboat serve`.
     Serve,
 }
 
@@ -36,7 +36,7 @@ pub struct SshAddress {
 }
 
 impl SshAddress {
-    /// `None` if `url` is no address of this kind; the error says what is wrong with it.
+    /// `None` if `url` is not an address of this kind; the error says what is wrong with it.
     pub fn parse(url: &str) -> Option<Result<Self, String>> {
         let (place, options) = url.split_once('?').unwrap_or((url, ""));
         let (protocol, parts) = match place.split_once(':')? {
@@ -61,18 +61,18 @@ impl SshAddress {
         let (host, port) = split_host(server);
         let port = port.filter(|port| !port.is_empty()).map(|port| {
             let number = port.parse::<u16>().ok().filter(|number| *number > 0);
-            number.ok_or_else(|| format!("`{port}` is not a port; write USER@HOST:PORT/PATH"))
+            number.ok_or_else(|| format!("`{port}` is not a valid port; use USER@HOST:PORT/PATH"))
         });
-        // ssh hands both names to the shell of a ProxyCommand, and takes a leading dash for an option.
+        // ssh passes both names to the shell of a ProxyCommand, and treats a leading dash as an option.
         let is_name = |name: &str, others: &str| {
             let fits = |c: char| c.is_alphanumeric() || others.contains(c);
             !name.is_empty() && !name.starts_with('-') && name.chars().all(fits)
         };
         if !is_name(host, "._-:%") {
-            return Err("the name of the server is missing or invalid; write USER@HOST:PORT/PATH".into());
+            return Err("the host name is missing or invalid; use USER@HOST:PORT/PATH".into());
         }
         if user.as_ref().is_some_and(|user| !is_name(user, "._-@+=\\")) {
-            return Err("the name of the account is empty or invalid".into());
+            return Err("the user name is empty or invalid".into());
         }
         Ok(Self {
             protocol,
@@ -93,7 +93,7 @@ impl SshAddress {
         let value = decode(value)?;
         let file = || {
             let is_plain = value.starts_with('/') && !value.contains(['"', '\\', '$', '\n']);
-            let why = || format!("`{name}` takes an absolute path without quotes, backslashes or `$`");
+            let why = || format!("`{name}` must be an absolute path without quotes, backslashes or `$`");
             is_plain.then(|| Some(PathBuf::from(&value))).ok_or_else(why)
         };
         match name {
@@ -106,11 +106,11 @@ impl SshAddress {
             "connections" => {
                 let number = value.parse().ok().filter(|number| (1..=CONNECTIONS_MAX).contains(number));
                 self.connections = number
-                    .ok_or_else(|| format!("`connections` takes a number from 1 to {CONNECTIONS_MAX}"))?;
+                    .ok_or_else(|| format!("`connections` must be a number from 1 to {CONNECTIONS_MAX}"))?;
             }
             _ => {
                 return Err(format!(
-                    "`{name}` is not an option here; there are identity, known-hosts, ssh-config, connections \
+                    "unknown option `{name}`; valid options are identity, known-hosts, ssh-config, connections \
                      and, for ssh://, program=PATH"
                 ));
             }
@@ -152,7 +152,7 @@ impl SshAddress {
 /// Splits `MACHINE/PATH`.
 fn split_url(rest: &str) -> Result<(&str, String), String> {
     let at =
-        rest.find('/').ok_or("the directory is missing: add /PATH, or /~/PATH below the home directory")?;
+        rest.find('/').ok_or("the directory is missing: add /PATH, or /~/PATH for a path in the home directory")?;
     let path = decode(&rest[at..])?;
     let in_home = ["/~", "/."].iter().find_map(|home| path.strip_prefix(home));
     let in_home = in_home.filter(|below| below.is_empty() || below.starts_with('/'));
@@ -162,7 +162,7 @@ fn split_url(rest: &str) -> Result<(&str, String), String> {
 /// Splits `MACHINE:PATH`, where the path is taken as it is written.
 fn split_short(rest: &str) -> Result<(&str, String), String> {
     let from = rest.split('/').next().and_then(|first| first.find(']')).unwrap_or(0);
-    let at = from + rest[from..].find(':').ok_or("write sftp://USER@HOST/PATH, or sftp:USER@HOST:PATH")?;
+    let at = from + rest[from..].find(':').ok_or("expected sftp://USER@HOST/PATH, or sftp:USER@HOST:PATH")?;
     let path = &rest[at + 1..];
     let server = path.split('/').next().and_then(|first| first.rsplit_once('@'));
     if !rest[..at].contains('@') && server.is_some_and(|(_, server)| server.contains(':')) {
@@ -182,12 +182,12 @@ fn split_host(server: &str) -> (&str, Option<&str>) {
 
 fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode(text).and_then(|bytes| String::from_utf8(bytes).ok());
-    decoded.ok_or_else(|| "a `%` begins the code of a UTF-8 byte; write %25 for the sign itself".into())
+    decoded.ok_or_else(|| "invalid percent-encoding; use %25 for a literal `%`".into())
 }
 
 fn normalise(path: &str) -> Result<String, String> {
     if path.contains(char::is_control) {
-        return Err("the path has a control character".into());
+        return Err("the path contains a control character".into());
     }
     let names: Vec<&str> = path.split('/').filter(|name| !matches!(*name, "" | ".")).collect();
     Ok(match names.join("/") {

@@ -16,7 +16,7 @@ use crate::sys::child::SECRET_VARIABLES;
 /// A `Match exec` in the configuration may run anything.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// The options for ssh; none if there is nothing to gain, or if ssh does not say.
+/// The options for ssh; none if there is nothing to gain, or if ssh does not report its ciphers.
 pub(crate) async fn options(address: &SshAddress, tuning: &SshOptions) -> Vec<OsString> {
     if !has_aes() {
         return Vec::new();

@@ -100,7 +100,7 @@ pub fn arguments(address: &SshAddress, tuning: &SshOptions, may_prompt: bool) ->
     match address.protocol {
         SshProtocol::Sftp => arguments.extend(["-s", "--", host, "sftp"].map(OsString::from)),
         SshProtocol::Serve => {
-            // A forced command takes its place. Without one, the account can do everything anyway.
+            // A forced command overrides this command. Without one, the account can do everything anyway.
             let program = quote::for_script(address.program.as_deref().unwrap_or("lifeboat"));
             let command = format!("{program} serve --role all -- {}", quote::for_script(&address.path));
             arguments.extend(["--", host, command.as_str()].map(OsString::from));

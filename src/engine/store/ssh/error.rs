@@ -42,7 +42,7 @@ pub enum RemoteError {
     /// The server's disk cannot read these bytes.
     Unreadable,
     NoStore,
-    /// The request makes no sense to the server.
+    /// The server rejects the request as invalid.
     Invalid {
         why: String,
     },
@@ -121,10 +121,10 @@ impl RemoteError {
             RemoteError::NoStore => StoreError::NoStore { location },
             RemoteError::Invalid { why } => StoreError::Unsupported { location, why: sanitize(&why) },
             RemoteError::Failed { why, is_transient } => {
-                service(location, key, "with an error", &why, is_transient)
+                service(location, key, "an error", &why, is_transient)
             }
             RemoteError::Garbled => {
-                service(location, key, "with a malformed reply", "it is not valid SFTP", false)
+                service(location, key, "a malformed reply", "it is not valid SFTP", false)
             }
             RemoteError::Login { why } => StoreError::Credentials { location, why: sanitize(&why) },
             RemoteError::Unreachable { cause, why } => broken(location, key, cause, &why),
@@ -146,7 +146,7 @@ impl From<StoreError> for RemoteError {
             }
             StoreError::TooLarge { size, max, .. } => RemoteError::TooLarge { size, max },
             StoreError::Denied { .. } => {
-                RemoteError::Denied { why: "its account lacks the permission".into() }
+                RemoteError::Denied { why: "the account on the server lacks permission".into() }
             }
             StoreError::ReadOnly { .. } => RemoteError::ReadOnly,
             StoreError::Full { .. } => RemoteError::Full,

@@ -18,9 +18,9 @@ use crate::base::role::Role;
 /// How `ssh` is run on this machine.
 #[derive(Clone, Debug, Default)]
 pub struct SshOptions {
-    /// Whether somebody is there to confirm a host key or type a password.
+    /// Whether a user is present to confirm a host key or type a password.
     pub may_prompt: bool,
-    /// Whether to log in anew even if ssh has a shared connection.
+    /// Whether to open a new connection even if ssh has a shared connection.
     pub disables_multiplexing: bool,
     /// The directory of the SSH logins that were restored from kits: see [`command::saved_login`].
     pub logins: Option<PathBuf>,

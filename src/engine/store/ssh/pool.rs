@@ -32,7 +32,7 @@ const OPERATION_OVERHEAD_BYTES: u64 = 16 << 10;
 const OPENING_BYTES: u64 = 4 << 20;
 /// A transfer of this size takes longer than a login, and would hold up whatever came after it.
 const BULK_BYTES: u64 = 16 << 20;
-/// A server that has answered within this time is near: one channel to it carries 400 MB a second.
+/// A server that responds within this time counts as near: one channel to it carries 400 MB a second.
 const NEAR_MICROS: u64 = 5000;
 /// After the first large transfer, a near server gets one more connection per this many seconds.
 const NEAR_STEP_SECONDS: u64 = 3;
@@ -49,7 +49,7 @@ const EXIT_GRACE: Duration = Duration::from_secs(2);
 
 /// A protocol spoken over one connection.
 pub(crate) trait SshSession: Sized + Send + Sync + 'static {
-    /// Greets the server, and finds the store, or makes it if `create` is set.
+    /// Performs the handshake and opens the store, creating it if `create` is set.
     fn begin(
         input: ChildStdout,
         output: ChildStdin,
@@ -61,7 +61,7 @@ pub(crate) trait SshSession: Sized + Send + Sync + 'static {
 struct SshConnection<S> {
     session: Arc<S>,
     process: SshProcess,
-    /// It gets no more operations, and ends with its last one.
+    /// The connection accepts no new operations, and closes after the last one finishes.
     is_retired: AtomicBool,
     abandoned: AtomicU32,
 }
@@ -124,7 +124,7 @@ impl<S: SshSession> Drop for SlotReservation<'_, S> {
 }
 
 impl<S: SshSession> SshPool<S> {
-    /// Connects to nothing yet. `create` makes the store's directory if it is missing.
+    /// Does not connect yet. `create` creates the store's directory if it is missing.
     pub(crate) fn new(address: SshAddress, tuning: SshOptions, create: bool) -> Arc<Self> {
         let count = address.connections.max(1);
         let slots = (0..count).map(|_| PoolSlot { connection: None, load_bytes: 0, failure: None }).collect();
@@ -173,7 +173,7 @@ impl<S: SshSession> SshPool<S> {
         }))
     }
 
-    /// Runs `operation`, which moves about `bytes`, on the connection that has the least to do.
+    /// Runs `operation`, which transfers about `bytes`, on the least loaded connection.
     pub(crate) async fn run<T, F: Future<Output = Result<T, RemoteError>>>(
         self: &Arc<Self>,
         (action, key): (StoreOperation, &str),
@@ -205,7 +205,7 @@ impl<S: SshSession> SshPool<S> {
         result.map_err(failed)
     }
 
-    /// The last slot that is worth a login, now that `bytes` are to be moved.
+    /// The highest slot for which opening a connection pays off, given a new transfer of `bytes`.
     fn last_worth_opening(&self, bytes: u64) -> u64 {
         if self.fastest_micros.load(Ordering::Relaxed) > NEAR_MICROS {
             return u64::MAX;
@@ -244,7 +244,7 @@ impl<S: SshSession> SshPool<S> {
         SlotReservation { pool: self.as_ref(), index, bytes, running: None }
     }
 
-    /// The connection of a slot. All who wait for one login share its outcome.
+    /// The connection of a slot. Concurrent callers share the result of one login.
     async fn connection(&self, index: usize, may_prompt: bool) -> Result<Arc<SshConnection<S>>, RemoteError> {
         let asked = Instant::now();
         let _gate = self.login_locks[index].lock().await;
@@ -283,7 +283,7 @@ impl<S: SshSession> SshPool<S> {
             Ok(Err(fault)) => Err(fault),
             Err(_) => {
                 let why =
-                    process.explain_loss(&format!("no answer within {} s", LOGIN_LIMIT.as_secs())).await;
+                    process.explain_loss(&format!("no response within {} s", LOGIN_LIMIT.as_secs())).await;
                 Err(RemoteError::Unreachable { cause: io::ErrorKind::TimedOut, why })
             }
         }

@@ -41,9 +41,9 @@ const LOGIN_FAILURES: &[&str] = &[
     "Bad owner or permissions",
     "subsystem request failed",
 ];
-/// What it prints if nothing is there, which may be a mistyped address or a server that is restarting.
+/// What ssh prints if no server is found, because of a mistyped address or a server that is restarting.
 const NO_SERVER_MESSAGES: &[&str] = &["Connection refused", "Could not resolve hostname"];
-/// What it prints if nobody answers.
+/// What ssh prints if the connection times out.
 const TIMEOUT_MESSAGES: &[&str] = &["connect to host", "timed out"];
 
 /// Dropping it kills ssh.
@@ -70,14 +70,14 @@ impl SshProcess {
             ssh.env_remove(name);
         }
         if !may_prompt {
-            // BatchMode does not reach the ssh of a jump host, but these do: its questions get no answer.
+            // BatchMode is not inherited by the ssh for a jump host, but these variables are: they make its prompts fail.
             ssh.env("SSH_ASKPASS_REQUIRE", "force").env("SSH_ASKPASS", "false");
-            // Ctrl-C must leave the connection to the run, which needs it to shut down cleanly.
+            // Ctrl-C must not kill ssh: the run needs the connection to shut down cleanly.
             ssh.process_group(0);
         }
         let mut child = ssh.spawn().map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => {
-                RemoteError::Login { why: "there is no `ssh`; install OpenSSH's client".into() }
+                RemoteError::Login { why: "`ssh` was not found; install the OpenSSH client".into() }
             }
             _ => RemoteError::Unreachable {
                 cause: io::ErrorKind::NotConnected,
@@ -108,7 +108,7 @@ impl SshProcess {
         !self.waiter.is_finished()
     }
 
-    /// Waits for the end of ssh, and returns its status if it has one.
+    /// Waits for ssh to exit, and returns its status if it has one.
     pub(crate) async fn wait(&self) -> Option<i32> {
         let mut exit_status = self.exit_status.clone();
         let status = exit_status.wait_for(Option::is_some).await.map(|status| *status);
@@ -150,8 +150,8 @@ impl SshProcess {
                  `lifeboat serve`, use an ssh:// address"
             }
             SshProtocol::Serve => {
-                "the server needs Lifeboat: force `lifeboat serve` for this key, or name the program with \
-                 ?program=PATH; sftp:// needs nothing there"
+                "the server needs Lifeboat: make `lifeboat serve` this key's forced command, or specify \
+                 ?program=PATH; sftp:// does not need Lifeboat on the server"
             }
         };
         match status {
@@ -159,12 +159,12 @@ impl SshProcess {
                 let manual_command = command::manual_command(address, tuning);
                 let is_box = address.host.ends_with(".your-storagebox.de") && address.port != Some(23);
                 let port = if is_box {
-                    "; a Storage Box takes OpenSSH's keys on port 23: sftp://USER@HOST:23/~/PATH"
+                    "; a Storage Box accepts OpenSSH keys on port 23: sftp://USER@HOST:23/~/PATH"
                 } else {
                     ""
                 };
                 let why = format!(
-                    "cannot log in; {message}; `{manual_command}` must get through without a question, with a known host \
+                    "cannot log in; {message}; `{manual_command}` must succeed without prompting, with a known host \
                      key and a key that needs no passphrase{port}"
                 );
                 RemoteError::Login { why }
@@ -179,7 +179,7 @@ impl SshProcess {
                 RemoteError::Unreachable { cause: io::ErrorKind::ConnectionAborted, why: message }
             }
             Some(status) => RemoteError::Login {
-                why: format!("the server's side ended with status {status}; {message}; {advice}"),
+                why: format!("the remote command exited with status {status}; {message}; {advice}"),
             },
         }
     }

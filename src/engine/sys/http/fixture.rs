@@ -1,4 +1,4 @@
-//! A server for tests that answers as it is told and remembers what it was asked.
+//! An HTTP server for tests that sends scripted replies and records the requests.
 
 // Several crates compile this file, and each needs only some of it.
 #![allow(dead_code)]
@@ -17,11 +17,11 @@ pub enum Reply {
     /// Answers with status, headers and body.
     Answer(u16, Vec<(&'static str, String)>, String),
     Drop,
-    /// Takes the request and never answers.
+    /// Accepts the request and never responds.
     Hang,
-    /// Sends something that is no HTTP.
+    /// Sends something that is not HTTP.
     Rubbish,
-    /// Promises a longer body than it sends.
+    /// Announces a longer body than it sends.
     Half,
 }
 
@@ -35,7 +35,7 @@ impl Reply {
     }
 }
 
-/// A request that came.
+/// A received request.
 #[derive(Clone, Debug)]
 pub struct Asked {
     pub method: String,
@@ -62,7 +62,7 @@ struct Shared {
     ending: (Mutex<bool>, Condvar),
 }
 
-/// The server; it ends when it is dropped.
+/// The server; it stops when it is dropped.
 pub struct Receiver {
     address: SocketAddr,
     shared: Arc<Shared>,
@@ -87,7 +87,7 @@ impl Receiver {
         receiver
     }
 
-    /// Answers so from now on.
+    /// Replaces the scripted replies.
     pub fn reply(&self, replies: impl IntoIterator<Item = Reply>) {
         *self.shared.replies.lock().unwrap() = replies.into_iter().collect();
     }
@@ -104,7 +104,7 @@ impl Receiver {
         self.shared.asked.lock().unwrap().clone()
     }
 
-    /// The one request that came.
+    /// The only request that was received.
     pub fn only(&self) -> Asked {
         let asked = self.asked();
         assert_eq!(asked.len(), 1, "{asked:?}");

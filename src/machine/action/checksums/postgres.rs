@@ -1,4 +1,4 @@
-//! Reads PostgreSQL's data as `pg_restore --data-only` prints it, in whichever encoding.
+//! Reads PostgreSQL's data as `pg_restore --data-only` prints it, in any encoding.
 //!
 //! Rows are normalised before they are hashed. Columns are sorted by name, because inherited ones may come back in
 //! another order. Timestamps with a time zone are converted to UTC, because a dump uses its server's zone, and the
@@ -67,7 +67,7 @@ fn next_line(text: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<()> {
     text.read_until(b'\n', line)?;
     match line.pop() {
         Some(b'\n') => Ok(()),
-        _ => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the data end too early")),
+        _ => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "unexpected end of data")),
     }
 }
 
@@ -118,7 +118,7 @@ fn parse_qualified_name(text: &[u8]) -> (String, &[u8]) {
     (qualified_name(&schema, &name), rest)
 }
 
-/// The name of a table or sequence in [`DatabaseChecksums`]. It does not depend on which words a version reserves.
+/// The name of a table or sequence in [`DatabaseChecksums`]. It does not depend on the server version's reserved words.
 pub fn qualified_name(schema: &[u8], name: &[u8]) -> String {
     let shown = |name: &[u8]| {
         let text = std::str::from_utf8(name).map_or_else(|_| name.escape_ascii().to_string(), str::to_owned);
@@ -152,7 +152,7 @@ fn sequence(call: &[u8]) -> Option<(String, String)> {
     ))
 }
 
-/// Adds the rows of a `COPY_ROLE`. Each is hashed as its fields in `order`, with a tab after every field.
+/// Adds the rows of a `COPY` statement. Each row is hashed as its fields in `order`, with a tab after every field.
 fn add_rows(text: &mut dyn BufRead, order: &[usize], sum: &mut RowChecksum) -> io::Result<()> {
     let (mut line, mut fields, mut row) = (Vec::new(), Vec::new(), Vec::new());
     loop {
@@ -197,7 +197,7 @@ fn push_field(field: &[u8], row: &mut Vec<u8>) {
 struct ZonedTime<'t> {
     start: usize,
     end: usize,
-    /// Since the first of March of the year 0, in UTC.
+    /// Seconds since 1 March of the year 0, in UTC.
     seconds: i64,
     fraction: &'t [u8],
 }

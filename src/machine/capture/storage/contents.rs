@@ -61,7 +61,7 @@ fn read_btrfs(probe: &mut SystemProbe, name: &str, path: &str, mount: Option<&st
         let arguments: Vec<&str> = arguments.iter().copied().chain([mount]).collect();
         probe.run(&format!("btrfs-{what}-{name}.txt"), "btrfs", &arguments).unwrap_or_default()
     };
-    // Without `-a`, those below the mounted subvolume are named from there, and not from the top.
+    // Without `-a`, paths below the mounted subvolume are printed relative to it, not to the top level.
     let list = ask("subvolumes", &["subvolume", "list", "-a"]);
     let read_only = ask("read-only", &["subvolume", "list", "-r"]);
     let default = ask("default", &["subvolume", "get-default"]);
@@ -90,12 +90,12 @@ fn read_luks(probe: &mut SystemProbe, facts: &mut StorageFacts, block: &LsblkDev
 fn keep_header(probe: &mut SystemProbe, path: &str, dump: &str, uuid: &str) -> Option<String> {
     let length = luks::header_bytes(dump).and_then(|bytes| usize::try_from(bytes).ok());
     let Some(length) = length.filter(|bytes| (1..=limits::LUKS_HEADER_MAX_BYTES).contains(bytes)) else {
-        probe.warn(format!("the LUKS header of {path} is not kept: its length is implausible"));
+        probe.warn(format!("the LUKS header of {path} is not saved: its length is implausible"));
         return None;
     };
     let bytes = probe.read_prefix(path, length)?;
     if bytes.len() < length || !bytes.starts_with(b"LUKS\xba\xbe") {
-        probe.warn(format!("the LUKS header of {path} is not kept: it could not be read completely"));
+        probe.warn(format!("the LUKS header of {path} is not saved: it could not be read completely"));
         return None;
     }
     let file = format!("luks/{}.header", safe_name(uuid));

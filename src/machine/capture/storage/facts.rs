@@ -50,7 +50,7 @@ impl StorageFacts {
         block.column(name).or_else(|| self.blkid.get(&block.path)?.get(&other).cloned())
     }
 
-    /// Replaces what is known of the contents of the `probed` devices.
+    /// Replaces the cached content information for the `probed` devices.
     pub(crate) fn apply_probed(&mut self, probed: BTreeMap<String, BTreeMap<String, String>>) {
         for block in self.blocks.iter_mut().filter(|block| probed.contains_key(&block.path)) {
             block.columns.retain(|name, _| !["fstype", "uuid", "label"].contains(&name.as_str()));
@@ -102,7 +102,7 @@ impl StorageFacts {
     /// The mount point of a device, preferring a mount of the whole file system.
     pub(crate) fn mount_point(&self, block: &LsblkDevice) -> Option<&str> {
         let uuid = self.column(block, "uuid");
-        // The mount of a btrfs names only one of its devices.
+        // A btrfs mount lists only one of its devices.
         let here = |mount: &&CapturedMount| {
             let is_member =
                 |one| mount.fs_type == "btrfs" && uuid.is_some() && self.column(one, "uuid") == uuid;

@@ -19,7 +19,7 @@ pub(crate) fn collect(probe: &mut SystemProbe) -> StorageLayout {
     collect_with_probed(probe, "")
 }
 
-/// `probed` is output of blkid that overrules what is cached.
+/// `probed` is blkid output that overrides cached values.
 pub(crate) fn collect_with_probed(probe: &mut SystemProbe, probed: &str) -> StorageLayout {
     let mut facts = StorageFacts::default();
     if let Some(file) = probe.file("/etc/fstab") {

@@ -21,7 +21,7 @@ pub struct CapturedMount {
     pub propagation: Option<String>,
 }
 
-/// File systems that are gone at the next boot, or are made once from files that lie elsewhere.
+/// File systems that do not survive a reboot, or are built once from files stored elsewhere.
 const VOLATILE: [&str; 10] = [
     "erofs",
     "fuse.gvfsd-fuse",
@@ -34,7 +34,7 @@ const VOLATILE: [&str; 10] = [
     "tmpfs",
     "udf",
 ];
-/// File systems of other machines, by the beginning of their types.
+/// Type prefixes of network file systems.
 const REMOTE: [&str; 16] = [
     "9p",
     "afs",

@@ -35,15 +35,15 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
     let mut add = chain(rebuild, RestoreStage::Users);
     if !changes.commands.is_empty() {
         let title = match missing {
-            0 => "set groups".to_owned(),
-            count => format!("make {count} users, and groups"),
+            0 => "set up groups".to_owned(),
+            count => format!("create {count} users and set up groups"),
         };
         add("accounts", &title, changes.commands.into());
     }
     if !without_password.is_empty() {
         let set = request.script(PASSWORDS_SCRIPT, [without_password.join(" ")]);
         let command = CommandLine { stdin: StdinSource::Entry("/etc/shadow".into()), ..set };
-        add("passwords", "restore the passwords of accounts", vec![command].into());
+        add("passwords", "restore account passwords", vec![command].into());
     }
 }
 
@@ -92,7 +92,7 @@ fn groups(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
             }
             Some(taken) => {
                 changes.warnings.push(format!(
-                    "the group {name} had the number {gid}, which {taken} has here; a new number is assigned"
+                    "the group {name} had GID {gid}, which {taken} uses on this machine; a new GID is assigned"
                 ));
                 changes.commands.push(request.in_root(["groupadd", "-f", "-r", name]));
             }
@@ -101,7 +101,7 @@ fn groups(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
 }
 
 fn id_mismatch_warning(what: &str, name: &str, old: u32, here: u32) -> String {
-    format!("the {what} {name} had the number {old} and has {here} here; restored files get the new number")
+    format!("the {what} {name} had ID {old}, but has {here} on this machine; restored files get the new ID")
 }
 
 /// Creates missing users and returns how many there are.
@@ -115,7 +115,7 @@ fn users(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) -> usize {
             let taken = taken.get(&user.uid);
             if let Some(taken) = taken {
                 changes.warnings.push(format!(
-                    "the user {} had the number {}, which {taken} has here; a new number is assigned",
+                    "the user {} had UID {}, which {taken} uses on this machine; a new UID is assigned",
                     user.name, user.uid
                 ));
             }

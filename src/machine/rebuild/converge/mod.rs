@@ -28,7 +28,7 @@ pub struct ConvergeRequest<'a> {
     pub root: &'a str,
     /// Install packages too, not only accounts.
     pub has_packages: bool,
-    /// Whether the snapshot has `/etc`. Otherwise the repositories come from the copies that the capture has kept.
+    /// Whether the snapshot has `/etc`. Otherwise the repositories come from the copies saved with the captured state.
     pub has_files: bool,
 }
 
@@ -88,7 +88,7 @@ impl ConvergeRequest<'_> {
             .collect();
         let with = |wanted: &str, differs: fn(Option<&str>) -> bool| -> Vec<String> {
             let units = self.captured.services.units.iter().filter(|unit| unit.state == wanted);
-            // Without their files, our own timers are left to `setup`.
+            // If their unit files are not restored, lifeboat's own timers are left for `setup` to install.
             let units = units.filter(|unit| self.has_files || !unit.name.starts_with("lifeboat-"));
             let units = units.filter(|unit| differs(here.get(unit.name.as_str()).copied()));
             units.map(|unit| unit.name.clone()).collect()
@@ -218,10 +218,10 @@ mod tests {
             assert!(lines.iter().any(|line| line.ends_with(&format!(" {verb} {unit}.service"))), "{verb}");
         }
         assert_eq!(rebuild.warnings.len(), 4, "{:?}", rebuild.warnings);
-        assert!(rebuild.warnings[0].contains("the group bob had the number 2001, which carol has here"));
-        assert!(rebuild.warnings[1].contains("the user bob had the number 2001, which carol has here"));
+        assert!(rebuild.warnings[0].contains("the group bob had GID 2001, which carol uses on this machine"));
+        assert!(rebuild.warnings[1].contains("the user bob had UID 2001, which carol uses on this machine"));
         assert!(rebuild.warnings[2].contains("stay installed: vim"));
-        assert!(rebuild.warnings[3].contains("bash 6 (it had 5)"));
+        assert!(rebuild.warnings[3].contains("bash 6 (captured: 5)"));
         // Packages would create missing users with other numbers.
         let place = |id: &str| rebuild.actions.iter().position(|action| action.id == id).unwrap();
         assert!(place("converge:accounts") < place("converge:install"));
@@ -255,7 +255,7 @@ mod tests {
         let ActionOperation::Run { commands } = &passwords.operation else { panic!() };
         assert_eq!(commands[0].argv.last().unwrap(), "root bus");
         assert_eq!(rebuild.warnings.len(), 2, "{:?}", rebuild.warnings);
-        assert!(rebuild.warnings[1].contains("the user bus had the number 104 and has 100 here"));
+        assert!(rebuild.warnings[1].contains("the user bus had ID 104, but has 100 on this machine"));
     }
 
     #[test]

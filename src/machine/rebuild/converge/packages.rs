@@ -40,7 +40,7 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
     let (old, new) = (&request.captured.packages, &request.current.packages);
     if old.manager != new.manager || !matches!(old.manager, PackageManager::Dpkg | PackageManager::Rpm) {
         rebuild.warnings.push(format!(
-            "packages cannot be compared: {:?} in the snapshot, {:?} here",
+            "packages cannot be compared: {:?} in the snapshot, {:?} on this machine",
             old.manager, new.manager
         ));
         return;
@@ -79,7 +79,7 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
         let names = marked(request, &here, &wanted, what);
         if !names.is_empty() {
             let command = request.in_root(["apt-mark".to_owned(), mark.to_owned()].into_iter().chain(names));
-            add(&format!("mark-{mark}"), &format!("mark packages {mark}"), vec![command].into());
+            add(&format!("mark-{mark}"), &format!("mark packages as {mark}"), vec![command].into());
         }
     }
     drop(add);
@@ -93,7 +93,7 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
     let changed: Vec<String> = wanted
         .iter()
         .filter_map(|one| Some((one, here.get(&key(one)).filter(|here| here.version != one.version)?)))
-        .map(|(one, here)| format!("{} {} (it had {})", one.name, here.version, one.version))
+        .map(|(one, here)| format!("{} {} (captured: {})", one.name, here.version, one.version))
         .collect();
     if !changed.is_empty() {
         let how = match old.manager {
@@ -102,7 +102,7 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
             }
             _ => "left at the installed version",
         };
-        rebuild.warnings.push(format!("packages of another version are {how}: {}", summarize(&changed)));
+        rebuild.warnings.push(format!("packages whose version differs are {how}: {}", summarize(&changed)));
     }
 }
 
@@ -151,9 +151,9 @@ fn install(
     }
     let title = match (missing, changed) {
         (missing, 0) => format!("install {missing} packages"),
-        (0, changed) => format!("bring {changed} packages to their captured versions"),
+        (0, changed) => format!("change {changed} packages to their captured versions"),
         (missing, changed) => {
-            format!("install {missing} packages, and bring {changed} to their captured versions")
+            format!("install {missing} packages, and change {changed} to their captured versions")
         }
     };
     let mut commands = update_list_commands(request);

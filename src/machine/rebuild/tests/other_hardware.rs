@@ -70,7 +70,7 @@ fn an_array_of_data_disks_survives_only_with_enough_members() {
         assert!(!rebuild.hardware.is_on_surviving_fs("/srv2") && rebuild.hardware.lacks.is_empty());
         options.machine.signatures.iter_mut().for_each(|one| one.serial = Some("another".into()));
         let rebuild = planned(&machine, &[to_device(SDA, "disk0", "N", 10_000)], &options);
-        assert_eq!(rebuild.hardware.lacks.concat().contains("half filled"), left > 0);
+        assert_eq!(rebuild.hardware.lacks.concat().contains("partly restored"), left > 0);
     }
 }
 
@@ -130,8 +130,8 @@ fn cards_are_paired_by_address_then_by_network_then_by_cable_and_the_gateway_com
     assert_eq!(crossed, ["eno1 for b", "eno2 for near-gateway"]);
     let (names, rebuild) = with_cards(&[("wlan0", "a", true), ("ens4", "b", false)]);
     assert_eq!(names, ["eno2 for b"]);
-    assert!(rebuild.warnings.concat().contains("has no cable"));
-    assert!(rebuild.hardware.lacks.concat().contains("the place of eno1"));
+    assert!(rebuild.warnings.concat().contains("has no link"));
+    assert!(rebuild.hardware.lacks.concat().contains("no network interface replaces eno1"));
 }
 
 #[test]

@@ -74,7 +74,7 @@ pub(crate) struct BackupDiff<'a> {
     pub example: Option<Vec<u8>>,
     /// The size of the files that are new, or whose change can be classified from their first and last bytes.
     pub classified_bytes: u64,
-    /// Says which dump or database file has lost most of its contents.
+    /// Describes the dump or database file that has lost most of its contents.
     pub shrunk: Option<String>,
 }
 

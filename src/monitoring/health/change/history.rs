@@ -132,10 +132,10 @@ impl LossHistory {
     }
 
     fn open_loss(&mut self, what: &str, last_good: FinishedSnapshot, own: SnapshotId) {
-        let name = |one: FinishedSnapshot| format!("{}, of {}", one.id.short(), format::timestamp(one.time));
+        let name = |one: FinishedSnapshot| format!("{}, taken {}", one.id.short(), format::timestamp(one.time));
         let before = format!("the last snapshot before it is {}", name(last_good));
         let (mut text, marked) = match self.open.as_ref().filter(|open| open.sound == last_good) {
-            Some(open) => (format!("a loss goes on; {before}; in {}, {what}", own.short()), open.marked),
+            Some(open) => (format!("data loss continues; {before}; in {}, {what}", own.short()), open.marked),
             None => (format!("{what}; {before}"), own),
         };
         let earlier = self.last_good_snapshot().filter(|earlier| earlier.time < last_good.time);

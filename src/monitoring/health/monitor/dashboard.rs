@@ -12,7 +12,7 @@ const PANELS: &[(&str, &str, &str, &str, &str)] = &[
         "{{host}} {{kind}}",
     ),
     (
-        "Age of the view of other hosts",
+        "Age of other hosts' status",
         "stat",
         "s",
         "time() - lifeboat_view_timestamp_seconds",
@@ -63,7 +63,7 @@ const PANELS: &[(&str, &str, &str, &str, &str)] = &[
     ),
     ("Size of repositories", "timeseries", "bytes", "lifeboat_repository_stored_bytes", "{{repository}}"),
     ("Damaged objects", "stat", "short", "lifeboat_check_damaged_objects", "{{repository}}"),
-    ("Mended objects", "stat", "short", "lifeboat_repository_mended_objects", "{{repository}}"),
+    ("Objects that need or needed repair", "stat", "short", "lifeboat_repository_mended_objects", "{{repository}}"),
     (
         "Recovery time in drills",
         "timeseries",
@@ -72,7 +72,7 @@ const PANELS: &[(&str, &str, &str, &str, &str)] = &[
         "{{host}} {{job_name}}",
     ),
     (
-        "Objects that replicas lack",
+        "Objects missing from replicas",
         "timeseries",
         "short",
         "lifeboat_replica_missing_objects",

@@ -30,38 +30,38 @@ const JOB: &[Metric<JobHealth>] = &[
     }),
     (
         "backup_last_success_timestamp_seconds",
-        "When the newest snapshot was begun; 0 if there is none.",
+        "Start time of the newest snapshot; 0 if there is none.",
         |job| Some(seconds(job.backed_up).unwrap_or(0.0)),
     ),
     ("backup_known_timestamp_seconds", "For another host's job: when the repository was last read.", |job| {
         seconds(job.is_remote.then_some(job.known_at))
     }),
-    ("backup_exit_status", "Exit status of the last backup: 0 is good, 3 incomplete.", |job| {
+    ("backup_exit_status", "Exit status of the last backup: 0 means success, 3 incomplete.", |job| {
         job.last_attempt.as_ref().map(|last| f64::from(last.exit_status))
     }),
     ("backup_duration_seconds", "Duration of the last backup.", |job| {
         job.last_attempt.as_ref().map(|last| (last.ended.seconds - last.began.seconds).max(0) as f64)
     }),
-    ("backup_source_bytes", "Length of all files in the newest snapshot.", |job| {
+    ("backup_source_bytes", "Total size of the files in the newest snapshot.", |job| {
         number(job.figures.source_bytes)
     }),
     ("backup_source_files", "Files in the newest snapshot.", |job| number(job.figures.source_files)),
-    ("backup_changed_files", "New and changed files in it.", |job| number(job.figures.changed_files)),
+    ("backup_changed_files", "New and changed files in the newest snapshot.", |job| number(job.figures.changed_files)),
     ("backup_unreadable_files", "Sources that could not be read completely.", |job| {
         number(job.figures.unreadable_files)
     }),
-    ("backup_stored_bytes", "Bytes that it added to the repository.", |job| number(job.figures.stored_bytes)),
-    ("backup_cpu_seconds", "Processor time that it took.", |job| job.figures.cpu_seconds),
-    ("backup_peak_memory_bytes", "The most memory that it had at once.", |job| {
+    ("backup_stored_bytes", "Bytes that the backup added to the repository.", |job| number(job.figures.stored_bytes)),
+    ("backup_cpu_seconds", "CPU time of the backup.", |job| job.figures.cpu_seconds),
+    ("backup_peak_memory_bytes", "Peak memory use of the backup.", |job| {
         number(job.figures.peak_memory_bytes)
     }),
-    ("backup_suspicious", "1 if contents were destroyed, until that is acknowledged.", |job| {
+    ("backup_suspicious", "1 while a suspected data loss is unacknowledged.", |job| {
         Some(f64::from(u8::from(job.figures.suspicion.is_some())))
     }),
-    ("rpo_objective_seconds", "How old the newest backup may get.", |job| {
+    ("rpo_objective_seconds", "Maximum allowed age of the newest backup.", |job| {
         job.objectives.rpo.map(|limit| limit.as_secs_f64())
     }),
-    ("rto_objective_seconds", "How long a recovery may take.", |job| {
+    ("rto_objective_seconds", "Maximum allowed recovery time.", |job| {
         job.objectives.rto.map(|limit| limit.as_secs_f64())
     }),
     ("drill_last_success_timestamp_seconds", "When the last successful drill began.", |job| {
@@ -75,46 +75,46 @@ const JOB: &[Metric<JobHealth>] = &[
     ("verification_objective_seconds", "The maximum time allowed between reads of a pack.", |job| {
         job.objectives.verified_within.map(|limit| limit.as_secs_f64())
     }),
-    ("lock_objective_seconds", "How long locks are to last at least.", |job| {
+    ("lock_objective_seconds", "Minimum required remaining lock time.", |job| {
         job.objectives.lock_cover.map(|limit| limit.as_secs_f64())
     }),
 ];
 
 const REPOSITORY: &[Metric<RepositoryHealth>] = &[
     ("repository_snapshots", "Snapshots in the repository.", |one| number(one.snapshots)),
-    ("view_timestamp_seconds", "When the other hosts' state was last read from it.", |one| {
+    ("view_timestamp_seconds", "When the other hosts' status was last read from the repository.", |one| {
         seconds(one.asked)
     }),
-    ("view_objective_seconds", "How old that view may get.", |one| number(one.view_limit_seconds)),
-    ("repository_stored_bytes", "Its size.", |one| number(one.stored_bytes)),
-    ("repository_unused_bytes", "Bytes in it that no snapshot needs.", |one| number(one.unused_bytes)),
+    ("view_objective_seconds", "Maximum allowed age of the other hosts' status.", |one| number(one.view_limit_seconds)),
+    ("repository_stored_bytes", "Size of the repository.", |one| number(one.stored_bytes)),
+    ("repository_unused_bytes", "Bytes in the repository that no snapshot needs.", |one| number(one.unused_bytes)),
     ("check_last_success_timestamp_seconds", "When the last check without damage began.", |one| {
         seconds(one.checked)
     }),
     (
         "check_oldest_verified_timestamp_seconds",
-        "Since when every pack has been read at least once.",
+        "Every pack has been read at least once since this time.",
         |one| seconds(one.all_read_since),
     ),
-    ("check_damaged_objects", "Damage that the last check found.", |one| number(one.damaged_objects)),
-    ("repository_mended_objects", "Objects that need mending, or have within 30 days.", |one| {
+    ("check_damaged_objects", "Damaged objects found by the last check.", |one| number(one.damaged_objects)),
+    ("repository_mended_objects", "Objects that need repair, or needed it in the last 30 days.", |one| {
         Some(one.mended_objects as f64)
     }),
-    ("lock_earliest_expiry_timestamp_seconds", "When the first lock of a needed object ends.", |one| {
+    ("lock_earliest_expiry_timestamp_seconds", "When the first lock of a needed object expires.", |one| {
         one.lock_expiry.map(|expiry| expiry as f64)
     }),
 ];
 
 const LOG: &[Metric<WalHealth>] = &[
-    ("wal_window_start_timestamp_seconds", "The earliest moment that can be recovered.", |log| {
+    ("wal_window_start_timestamp_seconds", "Start of the point-in-time recovery window.", |log| {
         seconds(log.from)
     }),
-    ("wal_window_end_timestamp_seconds", "The latest one, when the repository was last looked at.", |log| {
+    ("wal_window_end_timestamp_seconds", "End of the recovery window, as of the last repository query.", |log| {
         seconds(log.until)
     }),
-    ("wal_gaps", "Gaps in the WAL within that window.", |log| Some(log.gaps.len() as f64)),
+    ("wal_gaps", "Gaps in the WAL within the recovery window.", |log| Some(log.gaps.len() as f64)),
     ("wal_waiting_segments", "Segments that the server has yet to archive.", |log| number(log.waiting)),
-    ("wal_lag_seconds", "How long the oldest of them has waited.", |log| number(log.lag_seconds)),
+    ("wal_lag_seconds", "Age of the oldest unarchived segment.", |log| number(log.lag_seconds)),
 ];
 
 pub fn metrics(health: &HealthReport) -> String {
@@ -135,7 +135,7 @@ pub fn metrics(health: &HealthReport) -> String {
     }
     let age = |one: &RepositoryHealth| Some((health.time.seconds - one.asked?.seconds).max(0) as f64);
     let ages = health.repositories.iter().map(|one| (label(one), age(one)));
-    text.family("view_age_seconds", "The age of that view when these metrics were made.", ages);
+    text.family("view_age_seconds", "Age of the other hosts' status when these metrics were generated.", ages);
     let found = problems(health).into_iter().map(|(labels, count)| (labels, Some(count)));
     text.family("problem", "The problems that `lifeboat status` shows.", found);
     let replicas = health.repositories.iter().flat_map(|repository| {
@@ -145,7 +145,7 @@ pub fn metrics(health: &HealthReport) -> String {
     let up = replicas.clone().map(|(labels, one)| (labels, Some(f64::from(u8::from(one.is_up)))));
     text.family("replica_up", "1 if the replica could be reached.", up);
     let missing = replicas.map(|(labels, one)| (labels, Some(one.missing_objects as f64)));
-    text.family("replica_missing_objects", "Objects that the replica lacks.", missing);
+    text.family("replica_missing_objects", "Objects missing from the replica.", missing);
     let mut one = |name, help, labels, value| text.family(name, help, [(labels, Some(value))].into_iter());
     one(
         "notifications_undelivered",
@@ -155,7 +155,7 @@ pub fn metrics(health: &HealthReport) -> String {
     );
     let is_inactive = health.problems.iter().any(|problem| problem.kind == ProblemKind::ScheduleInactive);
     one("schedule_inactive", "1 if an installed task will not start.", vec![], u8::from(is_inactive).into());
-    one("state_timestamp_seconds", "When these metrics were made.", vec![], health.time.seconds as f64);
+    one("state_timestamp_seconds", "When these metrics were generated.", vec![], health.time.seconds as f64);
     let version = vec![("version", env!("CARGO_PKG_VERSION").to_owned())];
     one("build_info", "The version of the program.", version, 1.0);
     text.0

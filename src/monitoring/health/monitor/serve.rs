@@ -1,4 +1,4 @@
-//! Serves the metrics for Prometheus, computed anew for each request.
+//! Serves the metrics for Prometheus, recomputed for each request.
 //!
 //! The calling thread only computes; `web` talks to the clients, so a slow client blocks no other.
 

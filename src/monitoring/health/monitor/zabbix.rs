@@ -30,13 +30,13 @@ pub fn send(server: &str, host: &str, document: &str) -> Result<(), String> {
     if response["response"] == "success" && info.contains("failed: 0") {
         return Ok(());
     }
-    Err(format!("it did not accept the value for the item {KEY} of the host {host} ({info})"))
+    Err(format!("the server did not accept the value for the item {KEY} of the host {host} ({info})"))
 }
 
 /// Tries every address of the server: `localhost` often has two, and the server listens only on one.
 fn connect(server: &str) -> io::Result<TcpStream> {
     let addresses = server.to_socket_addrs().or_else(|_| (server, PORT).to_socket_addrs())?;
-    let mut result = Err(io::Error::other("its name has no address"));
+    let mut result = Err(io::Error::other("the host name resolves to no address"));
     for address in addresses {
         result = TcpStream::connect_timeout(&address, TIMEOUT);
         if result.is_ok() {

@@ -33,7 +33,7 @@ pub(crate) fn year(job: &JobHealth, now: Timestamp) -> String {
     drawing.extend(drills.iter().map(|day| ring(day, first)));
     let good = days.iter().filter(|day| day.ok > 0).count() as u64;
     let mut legend = format!(
-        "One square a day: {} with a good backup, {} with only failed or incomplete ones.",
+        "One square per day: {} with a good backup, {} with only failed or incomplete ones.",
         format::counted(good, "day", "days"),
         days.len() as u64 - good
     );

@@ -25,7 +25,7 @@ struct LegacyRecord {
     outcome: Option<EventOutcome>,
     #[serde(default)]
     message: String,
-    /// When the last run began that succeeded, at least in part.
+    /// The start time of the last run that succeeded, at least in part.
     done: Option<Timestamp>,
     ok: Option<Timestamp>,
     #[serde(default)]

@@ -35,14 +35,14 @@ pub(crate) fn send(
     message: &ChannelMessage<'_>,
 ) -> Result<SendResult, SendResult> {
     let ChannelKind::Email { server, tls, login, from, to } = &attempt.channel.kind else {
-        return Ok(SendResult::Refused("not a mail channel".into()));
+        return Ok(SendResult::Refused("not an email channel".into()));
     };
     let own = message.contact.and_then(|contact| contact.email.clone());
     let to = own.map_or_else(|| to.clone(), |address| vec![address]);
     let valid: Vec<Mailbox> = to.iter().filter_map(|one| mailbox(one).ok()).collect();
     if valid.is_empty() {
         let why = to.first().and_then(|first| mailbox(first).err());
-        return Ok(SendResult::Refused(why.unwrap_or_else(|| "this recipient has no mail address".into())));
+        return Ok(SendResult::Refused(why.unwrap_or_else(|| "this recipient has no email address".into())));
     }
     let mail = compose(from, valid, message).map_err(SendResult::Refused)?;
     let (host, port) = host_and_port(server, *tls);
@@ -66,7 +66,7 @@ pub(crate) fn send(
     }
     let failed = |error: &SmtpError| {
         let why = if is_timeout(error) {
-            format!("{server} did not answer within {} s", limit.as_secs_f64())
+            format!("{server} did not respond within {} s", limit.as_secs_f64())
         } else {
             format!("{server}: {}", chain(error))
         };
@@ -86,7 +86,7 @@ pub(crate) fn send(
     let begun = Instant::now();
     Ok(send_individually(&to, message.reached, |address| {
         if begun.elapsed() > attempt.timeout {
-            return Err(SendResult::Retry(None, "there was no time left".into()));
+            return Err(SendResult::Retry(None, "timed out before sending".into()));
         }
         let envelope =
             Envelope::new(sender.clone(), vec![mailbox(address).map_err(SendResult::Refused)?.email]);
@@ -140,10 +140,10 @@ fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String
     let seconds = limit.as_secs_f64();
     let addresses = receiver
         .recv_timeout(limit)
-        .map_err(|_| format!("its name was not resolved within {seconds} s"))?
-        .map_err(|error| format!("its name cannot be resolved: {error}"))?;
+        .map_err(|_| format!("the host name was not resolved within {seconds} s"))?
+        .map_err(|error| format!("the host name cannot be resolved: {error}"))?;
     match addresses.as_slice() {
-        [] => Err("its name has no address".into()),
+        [] => Err("the host name resolves to no address".into()),
         [one] => Ok(one.ip()),
         several => {
             let each = limit / u32::try_from(several.len()).unwrap_or(u32::MAX);
@@ -195,7 +195,7 @@ fn ehlo_name(host: &str) -> String {
 }
 
 fn mailbox(text: &str) -> Result<Mailbox, String> {
-    text.parse().map_err(|_| format!("`{text}` is not a mail address"))
+    text.parse().map_err(|_| format!("`{text}` is not an email address"))
 }
 
 fn compose(from: &str, to: Vec<Mailbox>, message: &ChannelMessage<'_>) -> Result<lettre::Message, String> {

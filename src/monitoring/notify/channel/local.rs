@@ -24,7 +24,7 @@ pub(crate) fn command(
     message: &ChannelMessage<'_>,
 ) -> Result<SendResult, SendResult> {
     let Some((name, arguments)) = program.split_first() else {
-        return Ok(SendResult::Refused("no program is given".into()));
+        return Ok(SendResult::Refused("no program was specified".into()));
     };
     let mut document =
         serde_json::to_vec(&message.document()).map_err(|error| SendResult::Refused(error.to_string()))?;

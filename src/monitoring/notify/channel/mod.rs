@@ -226,7 +226,7 @@ impl SendAttempt<'_> {
     /// Reads a secret. Failures are treated as temporary: a credential may be mid-rotation, or a password
     /// manager locked.
     fn secret(&self, source: &SecretSource) -> Result<SecretText, SendResult> {
-        // Spaces around an address or a token can only come from pasting.
+        // Whitespace around an address or a token can only come from pasting.
         self.password(source).map(|secret| secret.trimmed().unwrap_or(secret))
     }
 
@@ -277,9 +277,9 @@ fn response_text(response: &HttpResponse) -> String {
     let line: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let line: String = line.chars().filter(|c| !c.is_control()).collect();
     if line.is_empty() {
-        format!("answered {}", response.status)
+        format!("returned HTTP {}", response.status)
     } else {
-        format!("answered {}: {}", response.status, truncate_chars(&line, QUOTE_MAX_CHARS))
+        format!("returned HTTP {}: {}", response.status, truncate_chars(&line, QUOTE_MAX_CHARS))
     }
 }
 

@@ -13,7 +13,7 @@ use crate::notify::model::SecretSource;
 const BODY_MAX_BYTES: usize = 100_000;
 
 const RESET_PING_BODY: &str =
-    "Nothing is mended. The check goes up for a moment, so that it can alert you of another problem.";
+    "Nothing has been fixed. The check goes up briefly, so that it can alert you to another problem.";
 
 /// Why a Healthchecks check must stay down: other problems are still open.
 #[derive(Clone, Debug)]
@@ -37,7 +37,7 @@ pub(crate) fn send(
         .as_ref()
         .map(|down| &down.text)
         .filter(|_| matches!(event.outcome, EventOutcome::Ok | EventOutcome::Degraded));
-    let reason = lasting.map(|words| format!("{words}\n\nThat keeps this check down, although:\n"));
+    let reason = lasting.map(|words| format!("{words}\n\nThe problem above keeps this check down, despite this result:\n"));
     let body = reason.unwrap_or_default() + &message.full_text();
     let what = match event.outcome {
         _ if lasting.is_some() || event.is_lasting => "/fail",

@@ -45,7 +45,7 @@ fn rejected(response: &str) -> Option<String> {
     let partial = &response["partialSuccess"];
     // OTLP's JSON encodes 64-bit numbers as strings, but not every server complies.
     let count = partial["rejectedSpans"].as_i64().or_else(|| partial["rejectedSpans"].as_str()?.parse().ok());
-    let why = partial["errorMessage"].as_str().unwrap_or("no reason is given");
+    let why = partial["errorMessage"].as_str().unwrap_or("no reason given");
     count.filter(|count| *count > 0).map(|_| format!("the span was rejected: {why}"))
 }
 

@@ -77,14 +77,14 @@ pub(crate) fn check_files(recent: &[&ResticSnapshot], context: &Context) -> Resu
     opened.finish();
     if !emptied.is_empty() {
         context.output.warning(&format!(
-            "nothing that restic has saved in {} is there now; is a disk not mounted?",
+            "everything that restic saved in {} is missing now; is a disk not mounted?",
             format_paths(&Vec::from_iter(&emptied))
         ));
     }
     if !missing.is_empty() {
         context.output.warning(&format!(
             "restic has saved {}, which the newest backup lacks; `lifeboat backup JOB --dry-run` shows what each \
-             rule leaves out",
+             rule excludes",
             format_paths(&Vec::from_iter(missing)) ));
     }
     Ok(emptied.is_disjoint(&paths(recent)))
@@ -108,7 +108,7 @@ impl SnapshotGaps {
             DiffKind::Removed if path.symlink_metadata().is_err() => {
                 self.turnover.entry(parent.into()).or_default().0 += 1
             }
-            // What lies behind a link is saved at its real path.
+            // Files behind a symlink are saved at its real path.
             DiffKind::Removed if parent.canonicalize().is_ok_and(|real| real == parent) => {
                 _ = self.missing.insert(path.into())
             }

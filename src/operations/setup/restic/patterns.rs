@@ -1,7 +1,7 @@
-//! Translates restic's exclude patterns, so that they leave out nothing that restic saves.
+//! Translates restic's exclude patterns, so that they exclude nothing that restic saves.
 //!
 //! The two syntaxes look alike. But restic's `!` also covers everything below its match, a trailing slash means
-//! nothing, `[!a]` is no negation, and variables are replaced in files only.
+//! nothing, `[!a]` is not a negation, and variables are replaced in files only.
 
 use config::environment;
 use config::excludes::ExcludeArgs;
@@ -27,9 +27,9 @@ pub(crate) fn translate_options(given: &ExcludeArgs, context: &Context) -> Resul
                         escape::path(&file)
                     );
                     if line.starts_with('!') {
-                        return Err(Failure::usage(text).hint("set it as your script for restic does"));
+                        return Err(Failure::usage(text).hint("set it as your restic script does"));
                     }
-                    context.output.warning(&format!("{text}; that line is not taken over"));
+                    context.output.warning(&format!("{text}; that line was not imported"));
                 }
             }
         }

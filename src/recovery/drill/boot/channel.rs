@@ -19,7 +19,7 @@ use engine::store::serve::wire::{
 use engine::store::ssh::error::RemoteError;
 use engine::sys::parallel::lock;
 
-/// How many requests are worked on at once, and the most that one may ask for.
+/// The number of concurrent requests, and the maximum size of a response.
 const WORKERS: usize = 8;
 const RESPONSE_MAX_BYTES: u64 = 1 << 30;
 

@@ -1,4 +1,4 @@
-//! Starts the disks that a drill has restored from a snapshot, as they are.
+//! Boots the unmodified disk images that a drill has restored from a snapshot.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -17,7 +17,7 @@ use crate::rescue::disks::BOOT;
 use crate::rescue::error::RescueError;
 use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
-/// The default memory size, since a disk image does not record that of its machine.
+/// The default memory size, since a disk image does not record how much memory its machine had.
 const MEMORY_BYTES: u64 = 4 << 30;
 /// The type of an EFI system partition, as a GPT stores it.
 const EFI_PARTITION: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b";
@@ -31,7 +31,7 @@ pub fn disks_of(context: &RescueContext<'_>, snapshot: &Snapshot) -> Vec<PathBuf
     snapshot.source_paths().into_iter().filter(is_disk).collect()
 }
 
-/// Whether a BIOS, and whether UEFI, would find something to start on the disk in `image`.
+/// Whether the disk in `image` is bootable, as (by BIOS, by UEFI).
 fn firmwares(image: &Path) -> (bool, bool) {
     let mut head = vec![0; HEAD_BYTES];
     let is_read = File::open(image).and_then(|file| file.read_exact_at(&mut head, 0)).is_ok();
@@ -41,7 +41,7 @@ fn firmwares(image: &Path) -> (bool, bool) {
     (has_table && head[..440].iter().any(|byte| *byte != 0), has_table && (in_gpt || in_dos))
 }
 
-/// Starts one machine with `disks`, which `rehearsal` has restored. Its other files go into the new directory `place`.
+/// Boots one machine with `disks`, which `rehearsal` has restored. Its other files go into the new directory `place`.
 pub fn start(
     context: &RescueContext<'_>,
     disks: &[PathBuf],
@@ -86,6 +86,6 @@ pub fn start(
     first.into_iter().for_each(|observed| record_boot(observed, rehearsal));
     rehearsal
         .not_compared
-        .push("units and checks inside the machine: a saved disk is started as it is".into());
+        .push("units and checks inside the machine: a disk image is booted unmodified".into());
     Ok(())
 }

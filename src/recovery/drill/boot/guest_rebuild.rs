@@ -41,7 +41,7 @@ use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
 /// The rescue system and the repository's index live in memory.
 const MEMORY_MIN_BYTES: u64 = 1536 << 20;
-/// A rebuild takes as long as its data need. It is aborted after this long without disk I/O or console output.
+/// A rebuild has no overall timeout. It is aborted after this long without disk I/O or console output.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 const LAST_LINES: usize = 4;
 
@@ -67,14 +67,14 @@ pub(crate) fn provide_rescue_system(
         }
         return Ok(Ok("its rescue system"));
     }
-    context.monitor.event(MonitorEvent::Stage("making a rescue system"));
+    context.monitor.event(MonitorEvent::Stage("building a rescue system"));
     match RescueSystemBuilder::find(&[]).and_then(|maker| maker.build(place, context.interrupt)) {
         Err(BootImageError::Interrupted) => Err(PlanError::Interrupted.into()),
-        made => Ok(made.map(|()| "a rescue system of the drilling machine").map_err(|error| chain(&error))),
+        made => Ok(made.map(|()| "a rescue system built on the drilling machine").map_err(|error| chain(&error))),
     }
 }
 
-/// Starts the system that `fetch` has put into `place`.
+/// Boots the rescue system that `provide_rescue_system` has put into `place`.
 pub(super) fn rebuild(
     context: &RescueContext<'_>,
     original: &OriginalHost<'_>,
@@ -125,7 +125,7 @@ pub(super) fn rebuild(
             let console = tail(&place.join(CONSOLE));
             let lines = Vec::from_iter(console.lines());
             let why = format!(
-                "the rescue system last said: {}",
+                "last output of the rescue system: {}",
                 lines[lines.len().saturating_sub(LAST_LINES)..].join(" ")
             );
             let has_begun = images.iter().any(|image| image.metadata().is_ok_and(|found| found.blocks() > 0));
@@ -144,7 +144,7 @@ fn ensure_space(original: &OriginalHost<'_>, place: &Path) -> Result<(), DrillEr
         Some(DeviceContent::FileSystem(fs)) => fs.used_bytes,
         _ => None,
     });
-    // One figure counts the holes of sparse files, and the other what was excluded.
+    // Both figures overestimate: the snapshot size includes holes in sparse files, and disk usage includes excluded files.
     let saved = original.jobs.iter().map(|job| job.newest.statistics.total_bytes);
     let needed_bytes = used.fold(0, u64::saturating_add).min(saved.fold(0, u64::saturating_add));
     let free_bytes = space::free(place)?.bytes;

@@ -94,9 +94,9 @@ pub(crate) fn evaluate_report(
                 RecoveryVerdict::Damage,
                 &name,
                 check,
-                format!("it ends with {status}: {output}"),
+                format!("the check exited with status {status}: {output}"),
             ),
-            None => recovery.report(RecoveryVerdict::Partial, &name, check, "it was not run to its end"),
+            None => recovery.report(RecoveryVerdict::Partial, &name, check, "the check did not finish"),
         }
     }
     let Some(report) = report else { return recovery.not_compared.push("the machine's units".into()) };
@@ -104,7 +104,7 @@ pub(crate) fn evaluate_report(
         (&original.services.failed, report.failed.iter().filter(|(unit, _)| !report.offline.contains(*unit)));
     recovery.register_check(UNITS);
     if !report.is_complete {
-        recovery.report(RecoveryVerdict::Partial, UNITS, "the machine's report", "it breaks off");
+        recovery.report(RecoveryVerdict::Partial, UNITS, "the machine's report", "the report is truncated");
     }
     for (name, is_there) in &report.network {
         recovery.register_check(NETWORK);
@@ -113,7 +113,7 @@ pub(crate) fn evaluate_report(
                 RecoveryVerdict::Partial,
                 NETWORK,
                 name,
-                "the machine does not have it with other network cards",
+                "missing when the machine boots with different network hardware",
             );
         }
     }
@@ -122,7 +122,8 @@ pub(crate) fn evaluate_report(
     };
     for (unit, log) in failed.clone().filter(|(unit, _)| !before.contains(unit) && !is_excused(unit)) {
         let why = format!(
-            "it has failed, and had not on the original: {log}; if it needs hardware or a network, name it in `boot_may_fail`"
+            "the unit failed, but had not failed on the original machine: {log}; if it needs hardware or a network, \
+             add it to `boot_may_fail`"
         );
         recovery.report(RecoveryVerdict::Partial, UNITS, unit, why);
     }

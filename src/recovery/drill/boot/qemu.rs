@@ -38,7 +38,7 @@ const SCREEN: &str = "screen.png";
 const SCREEN_MAX_BYTES: u64 = 2 << 20;
 const MEMORY_MIN_BYTES: u64 = 1 << 30;
 const PROCESSORS_MAX: usize = 4;
-/// The code of OVMF, as distributions install it. Its variables are in the same place, with `VARS` for `CODE`.
+/// Where distributions install the OVMF firmware. Its variable store has the same path, with `CODE` replaced by `VARS`.
 const OVMF: [&str; 5] = [
     "/usr/share/OVMF/OVMF_CODE_4M.fd",
     "/usr/share/OVMF/OVMF_CODE.fd",
@@ -58,7 +58,7 @@ pub(crate) struct VmHardware {
     /// Raw images, in the order in which the firmware tries them. The machine writes to them.
     pub disks: Vec<(PathBuf, DiskBus)>,
     pub mac_addresses: Vec<String>,
-    /// Whether it starts the rescue system in its directory, and has the ports to the repository.
+    /// Whether the VM boots the rescue system in its directory, and has serial ports for repository access.
     pub is_rescue: bool,
     pub is_uefi: bool,
     pub memory_bytes: u64,
@@ -166,7 +166,7 @@ impl VmHardware {
     }
 }
 
-/// The options of a machine that has nothing but a processor.
+/// The QEMU options for a VM with a CPU and no devices.
 fn base_args(has_kvm: bool) -> String {
     // Those three features are slow to emulate.
     let processor =
@@ -174,7 +174,7 @@ fn base_args(has_kvm: bool) -> String {
     format!("-no-user-config -nodefaults -nic none -display none {processor}")
 }
 
-/// QEMU with `words`, in the directory `place`. It ends when we do, even if we are killed.
+/// QEMU with `words`, in the directory `place`. QEMU exits with this process, even if this process is killed.
 fn invocation(words: Vec<String>, place: &Path) -> Invocation {
     let program = program().unwrap_or(PROGRAM.into()).display().to_string();
     let before = ["--pdeathsig".to_owned(), "KILL".to_owned(), program];
@@ -240,17 +240,17 @@ impl Guest {
         }
     }
 
-    /// Fails if the machine was stopped because there is no room for what it writes.
+    /// Fails if the machine was stopped because its disk images ran out of space.
     pub(crate) fn is_off(&mut self) -> Result<bool, DrillError> {
         match self.execute("query-status", json!({}))?["status"].as_str() {
             Some("io-error") => Err(DrillError::Infeasible(
-                "there is no room for what the started machine writes; name another --dir".into(),
+                "no space left for the virtual machine's disks; specify another --dir".into(),
             )),
             state => Ok(state == Some("shutdown")),
         }
     }
 
-    /// What the machine has read from its disks and written to them.
+    /// The total bytes that the machine has read from and written to its disks.
     pub(crate) fn disk_traffic_bytes(&mut self) -> Result<u64, DrillError> {
         let disks = self.execute("query-blockstats", json!({}))?;
         let both = |disk: &Value| ["rd_bytes", "wr_bytes"].map(|name| disk["stats"][name].as_u64());

@@ -1,4 +1,4 @@
-//! Watches a starting machine until it is up, has failed, or times out.
+//! Watches a booting machine until it is up, has failed, or times out.
 //!
 //! A machine with the probe reports when it is up. Any other is up if it shuts down on the power button, which
 //! firmware, boot loaders and emergency shells ignore, or if it asks for a login on its serial console.
@@ -24,7 +24,7 @@ use crate::plan::error::PlanError;
 use crate::rescue::record::BootResult;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The time to come up, with KVM and without.
+/// The boot timeouts with and without KVM.
 const BOOT_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(1800));
 /// How long the screen must show nothing new before the power button is pressed.
 const SCREEN_IDLE_TIME: Duration = Duration::from_secs(20);
@@ -70,7 +70,7 @@ struct BootWatcher<'a> {
     typed: (usize, usize),
 }
 
-/// Starts the machine with its files in `place`. It is given the `passphrases` in turn when it asks for one.
+/// Boots the machine with its files in `place`. It is given the `passphrases` in turn when it asks for one.
 pub(crate) fn boot(
     hardware: &VmHardware,
     place: &Path,
@@ -102,26 +102,26 @@ pub(crate) fn boot(
         up = up.or(probe_report.as_ref().map(|_| Instant::now()));
         if watch.guest.is_off()? {
             let Some((at, screen)) = watch.pressed.take() else {
-                break Err("it has switched itself off".to_owned());
+                break Err("the machine powered off unexpectedly".to_owned());
             };
             (up, watch.screen) = (Some(at), screen);
-            break Ok("it has shut down at the power button");
+            break Ok("the machine shut down when the power button was pressed");
         }
         watch.poll_screen(!has_probe)?;
         match (probe_report, up) {
             (Some(probe_report), Some(up)) if probe_report.is_complete || up.elapsed() > limit => {
-                break Ok("systemd has finished its start");
+                break Ok("systemd finished starting up");
             }
             (Some(_), _) => continue,
-            _ if !has_probe && asks_for_login(&console) => break Ok("it asks for a login"),
+            _ if !has_probe && asks_for_login(&console) => break Ok("a login prompt appeared"),
             _ => watch.answer_prompt(&console, passphrases),
         }
         if let Some(line) = console.lines().find(|line| FATAL_MESSAGES.iter().any(|end| line.contains(end))) {
-            break Err(format!("its console says: {}", line.trim()));
+            break Err(format!("the console shows: {}", line.trim()));
         }
         if begun.elapsed() > limit {
             let last = console.lines().last().unwrap_or("nothing");
-            break Err(format!("it was given {}; its console last said: {last}", format::duration(limit)));
+            break Err(format!("timed out after {}; last console output: {last}", format::duration(limit)));
         }
     };
     let boot = BootResult {
@@ -193,7 +193,7 @@ fn strip_control_sequences(text: &str) -> String {
     while let Some(letter) = letters.next() {
         match letter {
             '\x1b' if letters.next() == Some('[') => {
-                // A move of the cursor begins a line.
+                // Treat a cursor movement as a line break.
                 plain.extend((letters.find(|last| ('@'..='~').contains(last)) == Some('H')).then_some('\n'));
             }
             '\r' | '\n' => plain.push('\n'),

@@ -35,7 +35,7 @@ enum ServiceDataKind {
     Unknown,
     /// SQLite files, which have results of their own.
     SqliteFiles,
-    /// The files of a server that cannot be asked to read them.
+    /// The files of a server for which there is no integrity check.
     OtherServer,
     /// The files of PostgreSQL, MariaDB or MySQL.
     SqlServer,
@@ -152,7 +152,7 @@ impl ProjectDatabases {
         Ok(result)
     }
 
-    /// Notes `contents` at `path` for the services that mount the nearest directory above it.
+    /// Records `contents` at `path` for the services that mount the nearest directory above it.
     fn attribute(&mut self, path: &Path, contents: ServiceDataKind) {
         let nearness = |service: &StatefulService| {
             service.directories.iter().filter(|own| path.starts_with(own)).map(|own| own.iter().count()).max()
@@ -180,9 +180,9 @@ impl ProjectDatabases {
                 (ServiceDataKind::SqliteFiles | ServiceDataKind::Dumped, _) => continue,
                 (ServiceDataKind::Unknown | ServiceDataKind::OtherServer, Some(_)) => {
                     CheckResult::not_checked(if service.is_wanted {
-                        "it only had to start"
+                        "the drill only tests that the service starts"
                     } else {
-                        "it was not started"
+                        "the service was not started"
                     })
                 }
                 (_, Some((PlanStepState::Done, _))) => CheckResult::Passed,
@@ -190,7 +190,7 @@ impl ProjectDatabases {
                     CheckResult::not_checked(why)
                 }
                 (_, Some((PlanStepState::Failed, _))) => CheckResult::failed(why),
-                _ => CheckResult::not_checked("it was not started"),
+                _ => CheckResult::not_checked("the service was not started"),
             };
             record_result(service.subject.clone(), result, recovery);
         }

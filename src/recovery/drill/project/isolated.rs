@@ -1,6 +1,6 @@
 //! Generates the compose file for a drill's copy of a project, isolated from the original and from everything else.
 //!
-//! It is built from a list of allowed keys. Every mount lies in the sandbox, and every network is new and internal. There
+//! It is built from a list of allowed keys. Every mount is inside the sandbox, and every network is new and internal. There
 //! are no ports, labels, devices, sockets, namespaces of the machine or added privileges. Variables and mounts come from
 //! the recorded containers, and the rest from the resolved file, if the snapshot has one.
 
@@ -98,7 +98,7 @@ pub(crate) fn compose(
             ("container_name".into(), json!(steps.name_of(container))),
             ("environment".into(), variables.collect()),
             ("labels".into(), labels.clone()),
-            // A service may count on being restarted until its database answers.
+            // A service may count on being restarted until its database responds.
             (
                 "restart".into(),
                 json!(if ["", "no"].contains(&container.restart.as_str()) { "no" } else { "on-failure:20" }),
@@ -171,7 +171,7 @@ fn recorded(container: &Container) -> Map<String, Value> {
     keys.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
 }
 
-/// What the service waits for, among those that the project had containers of.
+/// The service's dependencies, limited to services that had containers.
 fn needs(given: &Value, record: &ProjectRecord) -> Value {
     let all = given["depends_on"].as_object().into_iter().flatten();
     let known = all.filter(|(name, _)| record.containers.iter().any(|one| one.service() == *name));
@@ -220,10 +220,10 @@ fn add_mounts(
         container.devices.iter().cloned().chain(container.is_privileged.then(|| "its privileges".into())),
     );
     let outside = record.networks.iter().filter(|network| container.networks.contains(&network.name));
-    without.extend(outside.map(|network| format!("other projects in the network {}", network.name)));
+    without.extend(outside.map(|network| format!("other projects on the network {}", network.name)));
     if !without.is_empty() {
         isolated.withheld.push(format!(
-            "what the service {} does with {}",
+            "the behaviour of service {} with {}",
             container.service(),
             without.join(", ")
         ));
@@ -246,8 +246,8 @@ fn shared_network(container: &Container, record: &ProjectRecord) -> Option<Strin
     Some(owner.map_or("none".into(), |owner| format!("service:{}", owner.service())))
 }
 
-/// The service's networks, in each of which it also has the name of the original's container, and those by which other
-/// `services` link to it.
+/// The service's networks. On each, its aliases include the original container's name and the link names that other
+/// `services` use for it.
 fn own_networks(services: &Value, container: &Container, record: &ProjectRecord) -> Map<String, Value> {
     let links = services.as_object().into_iter().flatten().filter_map(|(_, other)| other["links"].as_array());
     let linked = links
@@ -256,7 +256,7 @@ fn own_networks(services: &Value, container: &Container, record: &ProjectRecord)
     let names: Vec<&str> = linked.chain([container.name.as_str()]).collect();
     let mut own = services[container.service()]["networks"].as_object().cloned().unwrap_or_default();
     if own.is_empty() {
-        // The resolved file has the names without the project's.
+        // The resolved file lists network names without the project prefix.
         let short =
             |name: &String| name.strip_prefix(&format!("{}_", record.name)).unwrap_or("default").to_owned();
         own.extend(container.networks.iter().map(short).map(|name| (name, Value::Null)));
@@ -280,7 +280,7 @@ fn network(labels: &Value, sandbox: &ComposeSandbox<'_>) -> Value {
     network
 }
 
-/// `text` as a value in which compose fills in no variable.
+/// Escapes `text` so that compose does not interpolate variables in it.
 fn literal(text: &str) -> String {
     text.replace('$', "$$")
 }

@@ -58,14 +58,14 @@ impl StepRunner<'_> {
             StdinSource::Secret(name) => {
                 let secret = context.operator.secret(name).ok_or_else(|| {
                     StepError::waiting(format!(
-                        "the secret {name:?} is needed: give it with --secret {name}=FILE, or apply it on a \
+                        "the secret {name:?} is required: pass it with --secret {name}=FILE, or apply the plan from a \
                          terminal"
                     ))
                 })?;
                 redact(run(ChildInput::Bytes(secret.expose().as_bytes()))?, &secret)
             }
             StdinSource::Log(_) => {
-                return Err(StepError::failed("only the load of a database reads its WAL".into()));
+                return Err(StepError::failed("only a database load step can read the WAL".into()));
             }
             StdinSource::Entry(path) => {
                 let path = SnapPath::parse(path.as_bytes())?;

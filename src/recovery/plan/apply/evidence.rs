@@ -150,7 +150,7 @@ pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Ru
     let path = record::path_of(state_dir, run);
     let here = path.exists().then(|| record::read_one(&path));
     if let Some(None) = here {
-        finding.faults.push(format!("{} is no longer the record of a run", path.display()));
+        finding.faults.push(format!("{} is no longer a valid run record", path.display()));
     }
     let here = here.flatten();
     let lines = here.as_ref().and_then(|own| verify_local(state_dir, own, &mut finding));
@@ -165,12 +165,12 @@ pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Ru
         }
         None if here.is_none() && finding.faults.is_empty() => {
             return Err(PlanError::NoPlan {
-                what: format!("there is no run {run}, neither here nor signed"),
+                what: format!("there is no run {run} on this machine, and no signed copy in the repository"),
             });
         }
         None => finding.faults.push(match here.and_then(|own| own.evidence) {
             Some(key) => describe_missing(&key, &ignored),
-            None => "it was never signed, so this record cannot be verified".to_owned(),
+            None => "the run was never signed, so this record cannot be verified".to_owned(),
         }),
     }
     finding.remarks = evidence::summarise_ignored(ignored, &run_prefix(run));
@@ -200,13 +200,13 @@ fn describe_mismatch(
         Some(key) if session > signed_session => describe_missing(key, ignored),
         None if session > signed_session && lines.is_some_and(|lines| lines.starts_with(signed)) => format!(
             "session {session} was never signed, so its actions cannot be verified; the copy signed after \
-             session {signed_session} agrees with the journal here up to line {count}"
+             session {signed_session} matches the local journal up to line {count}"
         ),
         None if session > signed_session => format!(
-            "session {session} was never signed, and the journal here does not begin with the {count} lines \
+            "session {session} was never signed, and the local journal does not begin with the {count} lines \
              that were signed after session {signed_session}"
         ),
-        _ => "the record here is not the one that was signed".to_owned(),
+        _ => "the local record differs from the signed copy".to_owned(),
     }
 }
 

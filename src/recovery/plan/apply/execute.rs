@@ -122,7 +122,7 @@ impl StepContext<'_> {
                 self.sync(action)?;
             }
             ActionOperation::Recover(_) => {
-                return Err(StepError::failed("only the load of a database recovers it".into()));
+                return Err(StepError::failed("only a database load step can recover a database".into()));
             }
             ActionOperation::Attach(target) => self.attach(target)?,
             ActionOperation::WriteFile { root, path, contents, mode } => {
@@ -293,7 +293,7 @@ impl StepContext<'_> {
         for name in &action.destroys {
             let Some(target) = content.target.disks.iter().find(|target| target.disk.name == *name) else {
                 return Err(StepError::failed(format!(
-                    "it overwrites the disk {name}, which the plan does not map"
+                    "the step overwrites the disk {name}, which the plan does not map"
                 )));
             };
             let bound = lock(&self.bindings).device(name).map(str::to_owned);
@@ -340,7 +340,7 @@ impl StepContext<'_> {
                 if disk::image_length(&file)?.unwrap_or(0) < size_bytes {
                     let made = std::fs::OpenOptions::new().create(true).append(true).open(&file);
                     made.and_then(|image| image.set_len(size_bytes)).map_err(|error| {
-                        StepError::failed(format!("cannot make the image {path}: {error}"))
+                        StepError::failed(format!("cannot create the image {path}: {error}"))
                     })?;
                 }
                 let words = ["losetup", "--find", "--show", "--partscan", "--", path];
@@ -370,7 +370,7 @@ impl StepContext<'_> {
         if context.plan.content.target.kind == TargetKind::Sandbox && !files::supports_devices(root.as_ref())?
         {
             options.without_devices = true;
-            context.operator.note(&format!("{}: device nodes are left out: none can be made here", step.id));
+            context.operator.note(&format!("{}: skipping device nodes: they cannot be created here", step.id));
         }
         if context.plan.content.target.kind == TargetKind::RunningSystem {
             files::configure_owners(root, &source, &origin, &mut options)?;
@@ -400,7 +400,7 @@ impl StepContext<'_> {
         for point in &files.unfilled {
             context
                 .operator
-                .note(&format!("{}: {point} stays empty: the snapshot does not have it", step.id));
+                .note(&format!("{}: {point} stays empty: it is not in the snapshot", step.id));
         }
         let entries = summary.incomplete_count + files.unfilled.len() as u64;
         if entries > 0 {

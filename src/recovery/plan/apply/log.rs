@@ -230,7 +230,7 @@ pub(crate) fn append_event(
 pub(crate) fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
     let directory = from.parent().unwrap_or(Path::new(".")).to_owned();
     let to = directory.join(format!("run-{run}.journal"));
-    std::fs::rename(from, &to).map_err(|error| PlanError::Journal(SysError::at("put away", from, error)))?;
+    std::fs::rename(from, &to).map_err(|error| PlanError::Journal(SysError::at("archive", from, error)))?;
     sync_dir(&directory).map_err(PlanError::Journal)?;
     Ok(to)
 }

@@ -43,7 +43,7 @@ impl StepContext<'_> {
         };
         if may_be_replaced && !self.repeat.contains(&step.id) {
             return Err(StepError::waiting(format!(
-                "an earlier attempt may have put the data in place already, and loading them again would discard what \
+                "an earlier attempt may have already loaded the data, and loading it again would discard what \
                  was written since; check, then use --assume-done {0} or --repeat {0}",
                 step.id
             )));

@@ -1,4 +1,4 @@
-//! Keeps a plan from replacing a database that the unfinished run of another plan has already put in place.
+//! Keeps a plan from replacing a database that the unfinished run of another plan has already loaded.
 //!
 //! Editing a plan file produces a new plan with its own journal, and its loads would discard what was written since the
 //! first run. Each database is checked separately, so that keeping one does not skip the restore of another.
@@ -44,7 +44,7 @@ impl EarlierRun {
         })
     }
 
-    /// Its actions that have put a database in place, or may have.
+    /// The run's actions that have loaded a database, or may have.
     fn loads(&self) -> impl Iterator<Item = &PlanAction> {
         live_loads(&self.plan).filter(|(step, _)| self.run.acted.contains(&step.id)).map(|(_, action)| action)
     }
@@ -94,7 +94,7 @@ fn actions(plan: &BuiltPlan) -> impl Iterator<Item = (&PlanStep, &PlanAction)> {
     })
 }
 
-/// The steps of `plan` that put a database in place on the running system.
+/// The steps of `plan` that load a database on the running system.
 fn live_loads(plan: &BuiltPlan) -> impl Iterator<Item = (&PlanStep, &PlanAction)> {
     let is_live = plan.content.target.kind == TargetKind::RunningSystem;
     actions(plan)

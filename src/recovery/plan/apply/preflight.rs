@@ -26,7 +26,7 @@ pub(crate) fn check_plan(
     let root = context.safeguards.protected.check_path(Path::new(&content.target.root));
     root.map_err(|refusal| refused(&content.name, refusal))?;
     for pinned in &content.snapshots {
-        // A snapshot that is gone was reported as a change, and its steps will fail.
+        // A missing snapshot was reported as a change, and its steps will fail.
         let Ok(snapshot) = listing::find(repository.client(), repository.keyring(), &pinned.id.to_string())
         else {
             continue;

@@ -49,13 +49,13 @@ pub(crate) fn ensure_sandbox_unused(context: &ApplyContext<'_>) -> Result<(), Pl
     let refused = |what: String| Err(PlanError::Sandbox { what });
     if crate::plan::environment::root_state(&target.root)? == RootState::Filled {
         return refused(format!(
-            "cannot be made: {} is not empty, and it would be removed at the end",
+            "cannot be created: {} is not empty, and it would be removed at the end",
             target.root
         ));
     }
     match &target.image {
         Some(image) if Path::new(&image.path).symlink_metadata().is_ok() => {
-            refused(format!("cannot be made: {} exists already", image.path))
+            refused(format!("cannot be created: {} already exists", image.path))
         }
         _ => Ok(()),
     }

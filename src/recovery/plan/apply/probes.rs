@@ -84,10 +84,10 @@ fn check_output(
 ) -> Result<(), StepError> {
     let fault = match (expect, contains) {
         (Some(expect), _) if expect.trim() != text.trim() => format!("not {expect:?}"),
-        (_, Some(contains)) if !text.contains(contains) => format!("without {contains:?}"),
+        (_, Some(contains)) if !text.contains(contains) => format!("which does not contain {contains:?}"),
         _ => return Ok(()),
     };
-    Err(StepError::failed(format!("{who} answered {:?}, {fault}", truncate_output(text))))
+    Err(StepError::failed(format!("{who} returned {:?}, {fault}", truncate_output(text))))
 }
 
 /// Truncates output for use in an error message.
@@ -120,14 +120,14 @@ fn probe_http(url: &str, status: Option<u16>, contains: Option<&str>) -> Result<
     }
     let wanted = status.map_or("200 to 299".to_owned(), |status| status.to_string());
     let short = truncate_output(&answer.text());
-    Err(StepError::failed(format!("{url} answered with status {}, not {wanted}: {short:?}", answer.status)))
+    Err(StepError::failed(format!("{url} returned status {}, not {wanted}: {short:?}", answer.status)))
 }
 
 fn probe_port(host: &str, port: u16) -> Result<(), StepError> {
     let failed =
-        |error: io::Error| StepError::failed(format!("nothing answers at {host} port {port}: {error}"));
+        |error: io::Error| StepError::failed(format!("cannot connect to {host} port {port}: {error}"));
     let addresses = (host, port).to_socket_addrs().map_err(failed)?;
-    let mut last = io::Error::other("the name has no address");
+    let mut last = io::Error::other("the host name does not resolve to an address");
     for address in addresses {
         match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
             Ok(_) => return Ok(()),

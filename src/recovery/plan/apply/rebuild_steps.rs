@@ -23,12 +23,12 @@ pub(super) fn inspect(
 ) -> Result<Vec<String>, StepError> {
     let (context, likeness, mut probed) = (runner.shared.context, &inspection.likeness, String::new());
     for node in &inspection.nodes {
-        // One at a time: blkid stops at a device that holds nothing.
+        // One at a time: blkid stops at a device without a signature.
         probed.push_str(&runner.run(&CommandLine::new(["blkid", "-p", "-o", "export", node]))?.text());
     }
     let faults = inspection.faults(&probed).join("; ");
     if !faults.is_empty() {
-        return Err(StepError::failed(format!("the machine would not start: {faults}")));
+        return Err(StepError::failed(format!("the machine would not boot: {faults}")));
     }
     let (made, mut flaws) = (current_storage(&probed, context.interrupt), Vec::new());
     for expected in &likeness.devices {
@@ -38,7 +38,7 @@ pub(super) fn inspect(
         ));
     }
     for file in files_mentioning(runner, &inspection.root, &["/etc"], &likeness.old_names)? {
-        context.operator.note(&format!("{file} still names a disk or a network card of the old machine"));
+        context.operator.note(&format!("{file} still refers to a disk or a network card of the old machine"));
     }
     let hardware_specific = files_mentioning(
         runner,
@@ -47,7 +47,7 @@ pub(super) fn inspect(
         &likeness.old_cards,
     )?;
     flaws.extend(hardware_specific.iter().map(|file| {
-        format!("{file} names the driver or slot of an old network card, and may not find the new one")
+        format!("{file} refers to the driver or slot of an old network card, and may not match the new one")
     }));
     Ok(flaws)
 }
@@ -97,7 +97,7 @@ pub(super) fn restore_disk(
 ) -> Result<Vec<String>, StepError> {
     let (context, snapshot) = (runner.shared.context, runner.snapshot()?);
     let Some(entry) = entry_at(&reading(context.indexed, context.interrupt), &snapshot, path.as_ref()) else {
-        return Ok(vec![format!("{path} cannot be read in the snapshot")]);
+        return Ok(vec![format!("{path} cannot be read from the snapshot")]);
     };
     let trust = context.safeguards.trust_for_files(context.indexed, &snapshot, &FilesStep::default());
     let guards = RestoreGuards { protected: &context.safeguards.protected, trust, typed_excludes: &[] };
@@ -116,6 +116,6 @@ pub(super) fn restore_disk(
             "{} of {path} differ from the snapshot; see `lifeboat check --read-data`",
             size(bytes)
         )],
-        Err(error) => vec![format!("{path} is not restored: {}; see lifeboat-disks(7)", chain(&error))],
+        Err(error) => vec![format!("{path} was not restored: {}; see lifeboat-disks(7)", chain(&error))],
     })
 }

@@ -50,8 +50,8 @@ fn detach(runner: &StepRunner<'_>, device: &str) -> Option<String> {
     while image_of(device).as_ref() == Some(&image) {
         if begun.elapsed() > DETACH_TIMEOUT {
             return Some(format!(
-                "{device} still holds the image {} because something else uses it, perhaps a mount in \
-                 another namespace; do not copy or start the image until `losetup` no longer lists it",
+                "{device} is still attached to the image {} because it is in use, perhaps a mount in \
+                 another namespace; do not copy or boot the image until `losetup` no longer lists it",
                 image.display()
             ));
         }

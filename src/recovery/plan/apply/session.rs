@@ -205,7 +205,7 @@ impl<'a> RunSession<'a> {
                 return Err(PlanError::Component {
                     component: step.id.clone(),
                     why: format!(
-                        "it needs {need}, which is neither done nor selected; add --step {need}, or \
+                        "it depends on {need}, which is neither done nor selected; add --step {need}, or \
                          --assume-done {need} if you know that it is done"
                     ),
                 });

@@ -1,4 +1,4 @@
-//! Where a plan restores a base backup of PostgreSQL, and to which point in time it recovers it.
+//! Decides where a plan restores a PostgreSQL base backup, and to which point in time.
 
 use std::path::Path;
 
@@ -36,10 +36,10 @@ pub(crate) fn check_base_backup_keys<'a>(
     let (component, count) = (own.component, dumps.filter(|dump| is_cluster(dump)).count());
     match (&component.at, &component.to) {
         (None, _) if component.timeline.is_some() => Err(own.error("`timeline` needs `at`")),
-        (Some(_), _) if count == 0 => Err(own.error("`at` needs a base backup of PostgreSQL")),
-        (_, Some(_)) if count != 1 => Err(own.error("`to` needs exactly one base backup of PostgreSQL")),
+        (Some(_), _) if count == 0 => Err(own.error("`at` requires a PostgreSQL base backup")),
+        (_, Some(_)) if count != 1 => Err(own.error("`to` requires exactly one PostgreSQL base backup")),
         _ if count != 1 && !(component.map.is_empty() && component.settings.is_empty()) => {
-            Err(own.error("`map` and `settings` need exactly one base backup of PostgreSQL"))
+            Err(own.error("`map` and `settings` require exactly one PostgreSQL base backup"))
         }
         _ => match component.map.values().find(|to| !to.starts_with('/')) {
             Some(to) => Err(own.error(format!("`map`: {to:?} is not an absolute path"))),

@@ -133,7 +133,7 @@ fn sandbox_server(
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if !dump.name.bytes().all(is_plain) || dump.name.starts_with('.') {
         return Err(
-            component_context.error(format!("the name of the dump {:?} cannot name a directory", dump.name))
+            component_context.error(format!("the dump name {:?} is not a valid directory name", dump.name))
         );
     }
     let (name, root) = (dump.name.clone(), component_context.root.to_owned());
@@ -212,10 +212,10 @@ fn missing_server_message(
     let version = dump.version.as_deref().unwrap_or("an unknown version");
 
     let pull = dump.details.get("image").map(|image| format!("pull the image {image}, ")).unwrap_or_default();
-    let searched = component_context.component.bin_dir.as_deref().unwrap_or("the usual places");
+    let searched = component_context.component.bin_dir.as_deref().unwrap_or("the standard locations");
     format!(
-        "the dump {} ({} {version}) needs {programs}, and there is none in {searched}; {pull}install the \
-         server (it need not run), set `bin_dir`, or leave the dump out",
+        "the dump {} ({} {version}) needs {programs}, not found in {searched}; {pull}install the \
+         server (it need not run), set `bin_dir`, or exclude the dump",
         dump.name,
         engine.name()
     )
@@ -241,7 +241,7 @@ fn target(
     }
     let Some(path) = path else {
         return Err(component_context.error(format!(
-            "the dump {} needs a running server, and the target has none yet; leave it out, then load \
+            "the dump {} needs a running server, and the target has none yet; exclude the dump, then load \
              it with `lifeboat database restore` or a plan with the target `running-system`",
             dump.name
         )));

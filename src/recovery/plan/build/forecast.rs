@@ -185,7 +185,7 @@ fn warnings(
         .iter()
         .map(|name| format!("a step needs the program {name}, which is not installed"))
         .collect();
-    warnings.extend(install_command(missing).map(|command| format!("to install what is missing: {command}")));
+    warnings.extend(install_command(missing).map(|command| format!("to install the missing programs: {command}")));
     if !cold.is_empty() {
         warnings.push(format!(
             "{} in cold storage must be warmed up first; `lifeboat plan apply --warm-up` requests the \

@@ -45,7 +45,7 @@ pub(crate) fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<St
         topological_sort(&all, |(name, _)| name.as_str(), |(_, needs)| needs.iter().map(String::as_str));
     let ordered = ordered.map_err(|cycle| PlanError::Component {
         component: cycle.join(", "),
-        why: "these components wait for each other, by `needs` or by `order` in a group".into(),
+        why: "these components depend on each other, through `needs` or `order` in a group".into(),
     })?;
     Ok(ordered.into_iter().map(|at| all[at].0.clone()).collect())
 }
@@ -86,11 +86,11 @@ pub(crate) fn sort(steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, PlanError> {
     let lacking = steps.iter().find(|step| step.needs.iter().any(|need| !ids.contains(need.as_str())));
     let fault = |component: String, why: &str| PlanError::Component { component, why: why.into() };
     if let Some(step) = lacking {
-        return Err(fault(step.id.clone(), "this step waits for one that does not exist"));
+        return Err(fault(step.id.clone(), "this step depends on a step that does not exist"));
     }
     let ordered =
         topological_sort(&steps, |step| step.id.as_str(), |step| step.needs.iter().map(String::as_str));
-    let ordered = ordered.map_err(|cycle| fault(cycle.join(", "), "these steps wait for each other"))?;
+    let ordered = ordered.map_err(|cycle| fault(cycle.join(", "), "these steps depend on each other"))?;
     Ok(ordered.into_iter().map(|at| steps[at].clone()).collect())
 }
 
@@ -127,6 +127,6 @@ mod tests {
     fn a_circle_through_a_group_is_named() {
         let all = components(&[("a", &["b"], Some(("g", 1))), ("b", &[], Some(("g", 2)))]);
         let error = order(&needs(&all, false)).unwrap_err().to_string();
-        assert!(error.starts_with("a, b: these components wait for each other"), "{error}");
+        assert!(error.starts_with("a, b: these components depend on each other"), "{error}");
     }
 }

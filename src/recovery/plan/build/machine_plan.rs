@@ -50,7 +50,7 @@ pub(crate) struct MachinePlan {
     pub state: Option<SystemState>,
     /// All actions of a rebuild, in order.
     pub actions: Vec<PlanAction>,
-    /// The mount points of the file systems that a rebuild makes.
+    /// The mount points of the file systems that a rebuild creates.
     pub mount_points: Vec<String>,
     /// The ids of the actions that mount /dev, /proc and the like for commands run in the chroot.
     bind_action_ids: Vec<String>,
@@ -202,7 +202,7 @@ impl MachinePlan {
     ) -> Result<DiskMapping, PlanError> {
         let name = format!("disk{number}");
         let DiskName::Device(from) = &wanted.from else {
-            return Err(component_error("disk", "`from` must name a disk of the snapshot, not an image"));
+            return Err(component_error("disk", "`from` must specify a disk in the snapshot, not an image"));
         };
         let captured = captured_disk(&state.storage, from);
         let captured = captured.map_err(|error| component_error("disk", chain(&error)))?;
@@ -218,7 +218,7 @@ impl MachinePlan {
                 let identity = if found.is_anonymous() {
                     self.warnings.push(format!(
                         "{} has no serial number, so it is known only by its device node, which may refer \
-                         to another disk after a restart",
+                         to another disk after a reboot",
                         disk.path
                     ));
                     found.clone()
@@ -258,7 +258,7 @@ impl MachinePlan {
                     let lacking = self.actions.iter().find(|other| other.id == *id);
                     let kind = lacking.map_or("another", |action| component_kind(action.stage));
                     return Err(component_context.error(format!(
-                        "{:?} needs {id:?}; add a component of kind {kind}, and name it in `needs`",
+                        "{:?} needs {id:?}; add a component of kind {kind}, and list it in `needs`",
                         action.title
                     )));
                 }
@@ -270,7 +270,7 @@ impl MachinePlan {
             return Err(component_context.error(match &self.state {
                 None => NO_STATE.to_owned(),
                 Some(_) => {
-                    format!("this target needs nothing of kind {}", component_context.component.kind)
+                    format!("this target does not need a component of kind {}", component_context.component.kind)
                 }
             }));
         }
@@ -392,7 +392,7 @@ fn ensure_captured(
 ) -> Result<(), PlanError> {
     match component.only.iter().find(|name| !is_known(name)) {
         Some(name) => {
-            Err(component_error(title, format!("`only` names {name:?}, which is not in the snapshot")))
+            Err(component_error(title, format!("`only` lists {name:?}, which is not in the snapshot")))
         }
         None => Ok(()),
     }
@@ -413,7 +413,7 @@ fn ensure_mountable(actions: &[PlanAction]) -> Result<(), PlanError> {
         let made = commands.iter().filter_map(|command| command.argv.first()?.strip_prefix("mkfs."));
         if let Some(kind) = made.into_iter().find(|kind| !can_mount(kind)) {
             let why = format!(
-                "{}: the kernel that is running cannot mount {kind}; boot a rescue system that can",
+                "{}: the running kernel cannot mount {kind}; boot a rescue system that can",
                 action.title
             );
             return Err(component_error("file-systems", why));
@@ -495,7 +495,7 @@ pub(crate) fn protected_disks(file: &PlanFile) -> Result<Vec<DiskIdentity>, Plan
         let DiskName::Device(identity) = name else {
             return Err(component_error(
                 "protect",
-                "an image cannot be protected; name the disk that it is on",
+                "an image cannot be protected; specify the disk that contains it",
             ));
         };
         let same = here.iter().find(|disk| disks::is_same(identity, disk)).map(disks::identity_of);

@@ -161,7 +161,7 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
         .hardware
         .kept
         .iter()
-        .map(|point| format!("{point} has survived, and stays as it is: nothing is restored to it"));
+        .map(|point| format!("{point} has survived and is left unchanged: nothing is restored to it"));
     forecast.warnings.extend(
         machine.warnings.into_iter().chain(empty.warnings).chain(kept).chain(machine.hardware.lacks.clone()),
     );
@@ -301,7 +301,7 @@ fn component_steps(
         "databases" => databases::steps(context, component_context, snapshot, servers),
         kind => match machine_plan::stage_of(kind) {
             Some(stage) => machine.steps(component_context, stage, others),
-            None => Err(component_context.error(format!("there is no way to restore {kind}"))),
+            None => Err(component_context.error(format!("cannot restore a component of kind {kind}"))),
         },
     }
 }
@@ -399,7 +399,7 @@ fn inexact_entries(id: &str, planned: &RestorePlan) -> (u64, String) {
         return (count, format!("{id}: {entries} will not be restored exactly; {REMOVED_KEY}"));
     }
     let warning = format!(
-        "{id}: {} lost to damage (`lifeboat check --read-data` says more), {} not backed up completely",
+        "{id}: {} lost to damage (`lifeboat check --read-data` shows details), {} not backed up completely",
         counted(lost, "entry is", "entries are"),
         counted(incomplete, "entry was", "entries were"),
     );

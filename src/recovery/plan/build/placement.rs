@@ -141,7 +141,7 @@ pub(crate) fn empty_device_warnings(machine: &MachinePlan, steps: &[PlanStep]) -
         .filter(|device| steps.iter().filter_map(disk_of).all(|(_, node)| *node != device.node));
     empty
         .map(|device| {
-            format!("{} comes back empty: it was not mounted, and not saved as a disk", device.names[0])
+            format!("{} will be empty: it was not mounted, and not saved as a disk", device.names[0])
         })
         .collect()
 }

@@ -80,13 +80,13 @@ fn server<'s>(
         (&[one], _) => Ok(Some(one)),
         ([], None) => Ok(None),
         ([], Some(name)) => Err(context.error(format!(
-            "no component before this one loads a dump {name:?} of {engine} into a server of the sandbox"
+            "no component before this one loads the {engine} dump {name:?} into a sandbox server"
         ))),
         (several, _) => {
             let names: Vec<&str> = several.iter().map(|server| server.name.as_str()).collect();
             let names = names.join(", ");
             Err(context.error(format!(
-                "the sandbox has several servers of {engine}; set `dump` to one of \
+                "the sandbox has several {engine} servers; set `dump` to one of \
                      {names}"
             )))
         }

@@ -85,7 +85,7 @@ impl ComponentContext<'_> {
 
     pub(crate) fn command(&self) -> Result<PlanStep, PlanError> {
         let component = self.component;
-        let words = component.run.as_ref().ok_or_else(|| self.error("it has no `run`"))?;
+        let words = component.run.as_ref().ok_or_else(|| self.error("the key `run` is missing"))?;
         let mut command = self.command_line(words, component.inside);
         command.env = component.environment.clone();
         command.user = component.user.clone();
@@ -198,7 +198,7 @@ impl ComponentContext<'_> {
         let paths = match (&verify.path, component.kind.as_str()) {
             (None, "files") => all,
             (None, _) => {
-                return Err(self.error("a checksum here needs the key `path`"));
+                return Err(self.error("a checksum verification in this component requires the key `path`"));
             }
             // `path` is relative to the target root, so map it back to its location in the snapshot.
             (Some(path), _) => {

@@ -70,16 +70,16 @@ pub(crate) fn mark_empty(
         let why = match fates.get(point.as_str()) {
             None | Some(MountCoverage::Saved) => continue,
             Some(MountCoverage::Excluded) => {
-                empty.warnings.push(format!("{point} comes back empty: the backup has excluded it"));
+                empty.warnings.push(format!("{point} will be empty: it was excluded from the backup"));
                 continue;
             }
             Some(MountCoverage::NotCrossed) => {
-                "it is a file system of its own, which the backup has left out"
+                "it is a separate file system, which the backup skipped"
             }
             Some(MountCoverage::Unmounted) => "it was not mounted during the backup",
         };
         empty.warnings.push(format!(
-            "{point} comes back empty: {why}; if another snapshot has it, add a component of kind files for that"
+            "{point} will be empty: {why}; if another snapshot has it, add a component of kind files for it"
         ));
         empty.missing += 1;
         whole.unfilled.push(point.clone());

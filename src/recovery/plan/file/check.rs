@@ -34,7 +34,7 @@ pub fn check(source: &str) -> Result<PlanFile, Vec<Diagnostic>> {
             (None, Some(size)) => {
                 mistakes.push(Diagnostic::at(
                     size.span(),
-                    "`size` is the size of an `image`, and `image` is missing",
+                    "`size` requires the key `image`",
                 ));
             }
             _ => {}
@@ -61,7 +61,7 @@ pub fn warnings(source: &str) -> Vec<Diagnostic> {
     let (document, mut warnings) = parse(source, FILE);
     for (_, table) in named_tables(document.get_ref(), "component") {
         for (pattern, span) in spanned_strings(table.get("exclude")) {
-            let message = lint_pattern(pattern).map(|why| format!("`{pattern}` will hardly match: {why}"));
+            let message = lint_pattern(pattern).map(|why| format!("`{pattern}` is unlikely to match: {why}"));
             warnings.extend(message.map(|message| Diagnostic::warning(span, message)));
         }
     }
@@ -70,7 +70,7 @@ pub fn warnings(source: &str) -> Vec<Diagnostic> {
 
 fn check_component(key: &TomlKey<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Diagnostic>) {
     let name = key.get_ref().as_ref();
-    let reserved = (name == "sandbox").then(|| "that is the sandbox itself".to_owned());
+    let reserved = (name == "sandbox").then(|| "the name is reserved for the sandbox".to_owned());
     let fault = match NAME {
         ValueKind::Checked(_, judge) => judge(name).err(),
         _ => None,
@@ -81,7 +81,7 @@ fn check_component(key: &TomlKey<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Di
     }
     for (one, other) in [("paths", "from"), ("input", "secret")] {
         if let (Some(_), Some(second)) = (table.get(one), table.get(other)) {
-            let message = format!("`{other}` and `{one}` exclude each other");
+            let message = format!("`{other}` and `{one}` are mutually exclusive");
             mistakes.push(Diagnostic::at(second.span(), message).expected("one of them"));
         }
     }
@@ -118,7 +118,7 @@ fn check_dependency_count(components: &[(&TomlKey<'_>, &DeTable<'_>)]) -> Option
         waits += spanned_strings(table.get("needs")).len() + before.count();
         waits > DEPENDENCIES_MAX
     })?;
-    let message = format!("components wait for each other in more than {DEPENDENCIES_MAX} pairs");
+    let message = format!("there are more than {DEPENDENCIES_MAX} dependencies between components");
     Some(Diagnostic::at(key.span(), message).expected("a chain of `needs` instead of a long `order`"))
 }
 
@@ -133,5 +133,5 @@ fn find_cycle(components: &[(&TomlKey<'_>, &DeTable<'_>)]) -> Option<Diagnostic>
     cycle.push(*cycle.first()?);
     let (_, needs) = all.iter().find(|(name, _)| *name == cycle[0])?;
     let (_, span) = needs.iter().find(|(need, _)| *need == cycle[1])?;
-    Some(Diagnostic::at(span.clone(), format!("components wait for each other: {}", cycle.join(" → "))))
+    Some(Diagnostic::at(span.clone(), format!("components depend on each other: {}", cycle.join(" → "))))
 }

@@ -122,7 +122,7 @@ pub enum DiskName {
 
 impl DiskName {
     pub fn parse(text: &str) -> Result<Self, String> {
-        const EXPECTED: &str = "a disk is wwn:…, serial:…, path:/dev/… or image:/FILE";
+        const EXPECTED: &str = "specify a disk as wwn:…, serial:…, path:/dev/… or image:/FILE";
         let (word, value) =
             if text.starts_with("/dev/") { ("path", text) } else { text.split_once(':').ok_or(EXPECTED)? };
         let value = value.trim();

@@ -42,14 +42,14 @@ fn name(text: &str) -> Result<(), String> {
     if text.len() <= 64 && !text.starts_with(['.', '-']) && text.chars().all(fits) {
         return Ok(());
     }
-    Err("a name has at most 64 letters, digits, `.`, `_` and `-`, and does not begin with a dot or dash"
+    Err("a name may have at most 64 letters, digits, `.`, `_` and `-`, and must not begin with a dot or dash"
         .into())
 }
 
 fn path(text: &str) -> Result<(), String> {
     match text {
         _ if text.starts_with(['~', '$']) => {
-            Err("a plan is for any user and machine, so it has no `~` or `$HOME`; write out the path".into())
+            Err("`~` and `$HOME` are not allowed, because a plan must work for any user and machine; use the full path".into())
         }
         _ if !text.starts_with('/') => Err("it does not begin with a slash".into()),
         _ if text.contains('\0') || text.split('/').any(|name| name == "..") => {
@@ -79,22 +79,22 @@ pub const FILE: &[SchemaField] = &[
     required("schema", ValueKind::Word(&[SCHEMA]), "The version of this format."),
     required("name", NAME, "The plan's name."),
     field("snapshot", SNAPSHOT, "Which snapshot is restored (default: the newest of any host)."),
-    field("rto", ValueKind::Duration, "The recovery time objective: how long the whole may take."),
+    field("rto", ValueKind::Duration, "The recovery time objective: how long the whole plan may take."),
     field("rpo", ValueKind::Duration, "The recovery point objective: how old the snapshot may be."),
     field("parallel", ValueKind::Integer(1, 64), "How many steps may run at once (default: 2)."),
-    field("on_failure", ON_FAILURE, "The effect of a failed step, unless its component says otherwise."),
-    field("retries", RETRIES, "How often `retry` tries again (default: 3 times)."),
-    field("retry_delay", ValueKind::Duration, "How long `retry` waits first (default: 5s)."),
+    field("on_failure", ON_FAILURE, "What happens when a step fails. A component can override it."),
+    field("retries", RETRIES, "How many times `retry` repeats a failed step (default: 3)."),
+    field("retry_delay", ValueKind::Duration, "The delay before the first retry (default: 5s)."),
     field(
         "protect",
         DISKS,
         "Disks that are never written to, whatever else this file says. The disks with the running \
          system, the repository and the local state are always protected.",
     ),
-    field("cleanup", COMMANDS, "Commands that run at the end, whatever the result."),
+    field("cleanup", COMMANDS, "Commands that run at the end, regardless of the result."),
     required("target", ValueKind::Table(TARGET), "Where to restore."),
-    field("disk", ValueKind::List(DISK), "Which disk here replaces which disk of the snapshot."),
-    field("interface", ValueKind::List(INTERFACE), "Network interfaces that keep their captured names here."),
+    field("disk", ValueKind::List(DISK), "Maps each disk in the snapshot to a disk on this machine."),
+    field("interface", ValueKind::List(INTERFACE), "Network interfaces that keep their original names."),
     field("component", ValueKind::Named(COMPONENT), "Components to restore, each with a unique name."),
 ];
 
@@ -103,9 +103,9 @@ const TARGET: &[SchemaField] = &[required("kind", ValueKind::Variant(TARGETS), "
 const TARGETS: &[TableVariant] = &[
     variant(
         "bare-metal",
-        "To empty disks, from a rescue system.",
+        "Restore to empty disks, from a rescue system.",
         &[&[
-            field("root", PATH, "Where file systems are mounted meanwhile (default: /mnt/lifeboat)."),
+            field("root", PATH, "Where file systems are mounted during the restore (default: /mnt/lifeboat)."),
             field(
                 "room",
                 ValueKind::Word(&["keep", "grow", "fit"]),
@@ -116,77 +116,77 @@ const TARGETS: &[TableVariant] = &[
             field(
                 "same_hardware",
                 ValueKind::Bool,
-                "It runs on the same hardware: the initial RAM disk is kept.",
+                "The hardware is unchanged, so keep the initial RAM disk.",
             ),
-            field("host_name", NAME, "Another host name."),
-            field("new_machine_id", ValueKind::Bool, "A new machine id, for a copy beside the original."),
-            field("new_ssh_host_keys", ValueKind::Bool, "New SSH host keys, for such a copy."),
+            field("host_name", NAME, "A new host name for the restored machine."),
+            field("new_machine_id", ValueKind::Bool, "Generate a new machine id, for a clone of a running host."),
+            field("new_ssh_host_keys", ValueKind::Bool, "Generate new SSH host keys, for a clone."),
         ]],
     ),
     variant(
         "running-system",
-        "To the running, freshly installed system.",
-        &[&[field("root", PATH, "Its root (default: /).")]],
+        "Restore to the running, freshly installed system.",
+        &[&[field("root", PATH, "The system's root directory (default: /).")]],
     )
     .formerly("converge"),
     variant(
         "sandbox",
-        "To a separate place that is removed at the end.",
+        "Restore to an isolated directory that is removed at the end.",
         &[&[
             required("root", PATH, "A directory that does not exist yet, or is empty."),
             field("image", PATH, "An image file to create, with a file system that is mounted at `root`."),
             field("size", ValueKind::Size, "The size of that file system. Required with `image`."),
-            field("keep", ValueKind::Bool, "Leave the sandbox there at the end."),
+            field("keep", ValueKind::Bool, "Do not remove the sandbox at the end."),
         ]],
     ),
 ];
 
 const INTERFACE: &[SchemaField] = &[
     required("name", ValueKind::Text, "The name in the snapshot, such as \"enp3s0\"."),
-    required("mac", ValueKind::Text, "The hardware address of the interface here that gets this name."),
+    required("mac", ValueKind::Text, "The MAC address of the local interface that gets this name."),
 ];
 
 const DISK: &[SchemaField] = &[
-    required("from", DISK_NAME, "The disk of the snapshot, by the identity that `plan init` wrote."),
+    required("from", DISK_NAME, "The disk in the snapshot, by the identity that `plan init` wrote."),
     required(
         "to",
         DISK_NAME,
-        "The disk here, by an identity that exactly one disk has, or `image:` and the path of an image file \
+        "The disk on this machine, by an identity that matches exactly one disk, or `image:` and the path of an image file \
          to create.",
     ),
-    field("size", ValueKind::Size, "How large such an image is (default: as large as the captured disk)."),
-    field("wipe", ValueKind::Bool, "Overwrite old data on it; without this, only an empty disk is used."),
+    field("size", ValueKind::Size, "The size of the image (default: the size of the original disk)."),
+    field("wipe", ValueKind::Bool, "Overwrite existing data on the disk; otherwise it must be empty."),
 ];
 
 const COMPONENT: &[SchemaField] = &[
-    required("kind", ValueKind::Variant(COMPONENTS), "The kind."),
+    required("kind", ValueKind::Variant(COMPONENTS), "The kind of component."),
     field("needs", ValueKind::Names(&["component"]), "Components that must be restored and verified first."),
-    field("group", NAME, "The group it belongs to: for --step, --from and --until, and for `order`."),
+    field("group", NAME, "The component's group, used by --step, --from, --until and `order`."),
     field(
         "order",
         ValueKind::Integer(-1000, 1000),
-        "Its place in its group: it waits for all with a lower one.",
+        "The component's position in its group. It runs after all members with a lower `order`.",
     ),
-    field("snapshot", SNAPSHOT, "The snapshot to restore it from, if it is a different one."),
-    field("rto", ValueKind::Duration, "The time by which it must be restored, from the start of the run."),
-    field("rpo", ValueKind::Duration, "How old its snapshot may be."),
+    field("snapshot", SNAPSHOT, "The snapshot for this component, if different from the plan's."),
+    field("rto", ValueKind::Duration, "The component's restore deadline, measured from the start of the run."),
+    field("rpo", ValueKind::Duration, "The maximum age of the component's snapshot."),
     field(
         "on_failure",
         ON_FAILURE,
-        "`halt` (the default): no new step starts. `continue`: components that need it are skipped, the \
-         others run. `retry`: it is tried again, then `halt`.",
+        "`halt` (the default): no new step starts. `continue`: dependent components are skipped, the \
+         others run. `retry`: the step is retried, and the run halts if it still fails.",
     ),
-    field("retries", RETRIES, "How often `retry` tries again."),
-    field("retry_delay", ValueKind::Duration, "How long `retry` waits first."),
-    field("time_limit", ValueKind::Duration, "How long each of its commands may take (default: unlimited)."),
+    field("retries", RETRIES, "How many times `retry` repeats a failed step."),
+    field("retry_delay", ValueKind::Duration, "The delay before the first retry."),
+    field("time_limit", ValueKind::Duration, "The timeout for each of its commands (default: unlimited)."),
     field("verify", ValueKind::List(VERIFY), "Checks that must succeed afterwards."),
-    field("cleanup", COMMANDS, "Commands that run at the end if it was started, whatever the result."),
+    field("cleanup", COMMANDS, "Commands that run at the end if the component was started, even if it failed."),
 ];
 
 const COMPONENTS: &[TableVariant] = &[
     variant("disks", "Partitions, arrays, volumes and encryption.", &[]),
-    variant("file-systems", "File systems, made and mounted.", &[]),
-    variant("files", "Files of the snapshot.", &[FILES]),
+    variant("file-systems", "File systems, created and mounted.", &[]),
+    variant("files", "Files from the snapshot.", &[FILES]),
     variant("packages", "Installed packages.", &[SELECTION, OBSOLETE]),
     variant("users", "Users and groups.", &[SELECTION, OBSOLETE]),
     variant("services", "Enabled services.", &[SELECTION, OBSOLETE]),
@@ -207,33 +207,33 @@ const FILES: &[SchemaField] = &[
     field(
         "paths",
         PATHS,
-        "Paths of the snapshot to restore to their original places below the root. One that is not \
+        "Snapshot paths to restore to their original locations below the root. A path that is not \
          UTF-8 is written as 'escaped:/srv/B\\xfcro'.",
     ),
     field("from", STORED_PATH, "A directory whose contents are restored to `to`, instead of `paths`."),
     field("to", PATH, "The destination under the root (default: the root itself)."),
-    field("exclude", EXCLUDES, "Files to leave out, by patterns as in a backup."),
+    field("exclude", EXCLUDES, "Patterns of files to exclude, in the same syntax as for a backup."),
     field(
         "overwrite",
         ValueKind::Word(&["never", "if-changed", "always"]),
         "What happens to existing files (default: `if-changed`).",
     ),
-    field("delete", ValueKind::Bool, "Remove files that the snapshot does not have."),
+    field("delete", ValueKind::Bool, "Remove files that are not in the snapshot."),
     field(
         "owners",
         ValueKind::Word(&["by-name", "numeric", "none"]),
-        "Owners of files (default: `by-name`).",
+        "How file owners are restored (default: `by-name`).",
     ),
-    field("untrusted", ValueKind::Bool, "Leave out devices, setuid and setgid bits and file capabilities."),
+    field("untrusted", ValueKind::Bool, "Skip device nodes, setuid and setgid bits and file capabilities."),
     field(
         "allow_devices",
         ValueKind::Bool,
-        "Make device nodes (default: unless the snapshot's key was removed).",
+        "Create device nodes (default: true, unless the snapshot's key was removed).",
     ),
     field(
         "allow_setuid",
         ValueKind::Bool,
-        "Keep setuid and setgid bits and file capabilities (default: unless the snapshot's key was removed).",
+        "Keep setuid and setgid bits and file capabilities (default: true, unless the snapshot's key was removed).",
     ),
     field("read_back", ValueKind::Bool, "Read every file back and compare it with the snapshot."),
 ];
@@ -245,13 +245,13 @@ const SELECTION: &[SchemaField] = &[
     field(
         "exclude",
         ValueKind::Texts,
-        "Names to leave out. A dependency or restored files may still add them.",
+        "Names to exclude. A dependency or restored files may still add them.",
     ),
 ];
 
 const DATABASES: &[SchemaField] = &[
     field("only", ValueKind::Texts, "Only these dumps (default: all)."),
-    field("exclude", ValueKind::Texts, "Names of dumps that are left out."),
+    field("exclude", ValueKind::Texts, "Names of dumps to exclude."),
     field(
         "method",
         ValueKind::Word(&["keep", "replace"]),
@@ -259,14 +259,14 @@ const DATABASES: &[SchemaField] = &[
          allowed in a sandbox. A dump of engine `command` is loaded only with `replace`.",
     ),
     field("databases", ValueKind::Texts, "Only these databases of each dump (default: all)."),
-    field("as", ValueKind::Text, "Load the one chosen database under this name, beside the live one."),
-    field("tables", ValueKind::Texts, "Only these tables of the one chosen database (default: all)."),
-    field("accept", ValueKind::Bool, "Put a load with known errors in place; the run is then partial."),
+    field("as", ValueKind::Text, "Load the single selected database under this name, alongside the live one."),
+    field("tables", ValueKind::Texts, "Only these tables of the single selected database (default: all)."),
+    field("accept", ValueKind::Bool, "Keep a database that loaded with known errors; the run is then partial."),
     field(
         "at",
         ValueKind::Text,
-        "Recover base backups of PostgreSQL to this time, to `latest`, `random`, a position in the WAL or a \
-         restore point. It must lie after the snapshot, and is fixed when the plan is built.",
+        "Recover PostgreSQL base backups to this time, to `latest`, `random`, a position in the WAL or a \
+         restore point. The target must be later than the snapshot, and is resolved when the plan is built.",
     ),
     field("timeline", ValueKind::Integer(1, 4_294_967_295), "With `at`: the timeline to follow."),
     field("to", PATH, "The data directory for a base backup (default with `at`: the original one)."),
@@ -278,10 +278,10 @@ const DATABASES: &[SchemaField] = &[
     field(
         "settings",
         ValueKind::Map,
-        "For a base backup: settings of PostgreSQL for the replay and the result.",
+        "For a base backup: PostgreSQL settings for WAL replay and for the recovered cluster.",
     ),
-    field("bin_dir", PATH, "The directory of a sandbox server's programs, if not in the usual places."),
-    field("run_as", NAME, "The account of a sandbox's servers (default: `postgres`, `mysql` or `nobody`)."),
+    field("bin_dir", PATH, "The directory of a sandbox server's programs, if not in a standard location."),
+    field("run_as", NAME, "The user that runs a sandbox's servers (default: `postgres`, `mysql` or `nobody`)."),
 ];
 
 const COMMAND: &[SchemaField] = &[
@@ -295,51 +295,51 @@ const COMMAND: &[SchemaField] = &[
     field(
         "repeat",
         ValueKind::Bool,
-        "Run it again if a crash left unknown whether it was done (default: false).",
+        "Repeat the command if a crash left its result unknown (default: false).",
     ),
     field(
         "volatile",
         ValueKind::Bool,
-        "What it does ends with the session, as a server that it starts in a sandbox does: a run that was \
-         cut off and needs it runs it again, unless its check succeeds (default: false).",
+        "The command's effect ends with the session, like a server started in a sandbox. A resumed run that \
+         depends on the command runs it again, unless its check succeeds (default: false).",
     ),
-    field("inside", ValueKind::Bool, "Run it inside the root, by chroot (default: false)."),
-    field("input", PATH, "A file of the snapshot that it reads as standard input."),
+    field("inside", ValueKind::Bool, "Run the command in a chroot of the target root (default: false)."),
+    field("input", PATH, "A file in the snapshot that the command reads as standard input."),
     field(
         "secret",
         NAME,
-        "A secret that it reads as standard input, without a line feed: what `plan apply --secret \
-         NAME=FILE` gives, or what is typed at the terminal. The plan, its journal and its records contain \
-         only the name.",
+        "The name of a secret that the command reads as standard input, without a newline. Pass the value with \
+         `plan apply --secret NAME=FILE`, or type it at the terminal. The plan, its journal and its records \
+         contain only the name.",
     ),
-    field("environment", ValueKind::Map, "Environment variables. No secrets: the plan would contain them."),
-    field("user", NAME, "The account that runs it (default: the one that runs lifeboat)."),
+    field("environment", ValueKind::Map, "Environment variables. Do not put secrets here: they are stored in the plan."),
+    field("user", NAME, "The user that runs the command (default: the one that runs lifeboat)."),
 ];
 
 const VERIFY: &[SchemaField] = &[
     required("kind", ValueKind::Variant(CHECKS), "The kind of check."),
-    field("within", ValueKind::Duration, "How long to retry until it succeeds (default: once)."),
+    field("within", ValueKind::Duration, "How long to retry until the check succeeds (default: no retry)."),
 ];
 
 const CONTAINS: SchemaField =
-    field("contains", ValueKind::Text, "Text that the answer or file must contain.");
+    field("contains", ValueKind::Text, "Text that the output, response or file must contain.");
 const EXPECT: SchemaField =
-    field("expect", ValueKind::Text, "The whole answer, without leading and trailing blanks.");
-const INSIDE: SchemaField = field("inside", ValueKind::Bool, "Run it inside the root (chroot).");
+    field("expect", ValueKind::Text, "The exact output, ignoring leading and trailing whitespace.");
+const INSIDE: SchemaField = field("inside", ValueKind::Bool, "Run the command in a chroot of the target root.");
 
 const CHECKS: &[TableVariant] = &[
     variant(
         "sql",
-        "A query answers.",
+        "A SQL query succeeds.",
         &[&[
-            required("engine", ValueKind::Word(&["postgres", "mysql", "mariadb", "sqlite"]), "The server."),
+            required("engine", ValueKind::Word(&["postgres", "mysql", "mariadb", "sqlite"]), "The engine."),
             required("query", ValueKind::Text, "The query."),
             EXPECT,
             CONTAINS,
             INSIDE,
-            field("database", ValueKind::Text, "The database's name, or the file of SQLite below the root."),
-            field("dump", ValueKind::Text, "The dump whose server is asked, if a sandbox has several."),
-            field("host", ValueKind::Text, "The server to ask, if not the dump's own; a path is a socket."),
+            field("database", ValueKind::Text, "The database's name, or the SQLite file below the root."),
+            field("dump", ValueKind::Text, "The dump whose server is queried, if a sandbox has several."),
+            field("host", ValueKind::Text, "The server to query, if not the dump's own; a path is a socket."),
             field("port", ValueKind::Integer(1, 65535), "That server's port."),
             field("user", ValueKind::Text, "The database user (default: the server's superuser)."),
         ]],
@@ -349,7 +349,7 @@ const CHECKS: &[TableVariant] = &[
         "A URL answers.",
         &[&[
             required("url", ValueKind::Text, "The URL."),
-            field("status", ValueKind::Integer(100, 599), "The status (default: any from 200 to 299)."),
+            field("status", ValueKind::Integer(100, 599), "The expected status (default: any from 200 to 299)."),
             CONTAINS,
         ]],
     ),
@@ -364,7 +364,7 @@ const CHECKS: &[TableVariant] = &[
         &[&[
             required("path", PATH, "The file, below the root."),
             CONTAINS,
-            field("min_size", ValueKind::Size, "Its least size."),
+            field("min_size", ValueKind::Size, "The minimum file size."),
         ]],
     ),
     variant(
@@ -374,7 +374,7 @@ const CHECKS: &[TableVariant] = &[
     ),
     variant(
         "port",
-        "Something listens.",
+        "A TCP port accepts connections.",
         &[&[
             required("port", ValueKind::Integer(1, 65535), "The port."),
             field("host", ValueKind::Text, "The host (default: 127.0.0.1)."),
@@ -382,7 +382,7 @@ const CHECKS: &[TableVariant] = &[
     ),
     variant(
         "unit",
-        "A systemd unit is active, or enabled where nothing runs.",
-        &[&[required("unit", ValueKind::Text, "Its name.")]],
+        "A systemd unit is active, or enabled if the restored system is not running.",
+        &[&[required("unit", ValueKind::Text, "The unit's name.")]],
     ),
 ];

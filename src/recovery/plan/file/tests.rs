@@ -85,13 +85,13 @@ port = 70000
     let found = complaints(source);
     let expected: &[(usize, &str)] = &[
         (1, "`schema` cannot be `lifeboat.plan-file/2`"),
-        (2, "`name`: a name has at most 64"),
+        (2, "`name`: a name may have at most 64"),
         (3, "`snapshot`: a snapshot is `latest`"),
         (4, "`rto` cannot be an integer"),
         (5, "`target` of kind `sandbox` lacks the key `root`"),
         (7, "`image`: it does not begin with a slash"),
         (8, "`disk` lacks the key `to`"),
-        (9, "`from`: a disk is"),
+        (9, "`from`: specify a disk as"),
         (10, "[component.a] lacks the key `paths`"),
         (12, "[component.a] of kind `files` has no key `paht`"),
         (14, "`kind` cannot be `comand`"),
@@ -114,7 +114,7 @@ fn what_is_missing_or_excludes_each_other_is_told() {
     let text = complaints("name = 'x'\n").iter().map(|one| one.1.clone()).collect::<Vec<_>>().join("\n");
     assert!(text.contains("`schema`"), "{text}");
     let source = GOOD.replace("paths = [\"/etc\", \"/var/lib/app\"]", "paths = '/etc'\nfrom = '/srv'");
-    assert_eq!(complaints(&source)[0].1, "`from` and `paths` exclude each other");
+    assert_eq!(complaints(&source)[0].1, "`from` and `paths` are mutually exclusive");
     let source = GOOD.replace("root = \"/srv/sandbox\"", "root = '/x/../y'");
     assert!(complaints(&source)[0].1.contains("contains `..`"));
 }
@@ -123,7 +123,7 @@ fn what_is_missing_or_excludes_each_other_is_told() {
 fn components_that_wait_for_each_other_are_named() {
     let source = GOOD.replace("kind = \"files\"", "kind = \"files\"\nneeds = [\"app\"]");
     let found = complaints(&source);
-    assert_eq!(found[0].1, "components wait for each other: app → etc → app");
+    assert_eq!(found[0].1, "components depend on each other: app → etc → app");
 }
 
 #[test]

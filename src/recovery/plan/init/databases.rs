@@ -48,12 +48,12 @@ pub(crate) fn is_dumped(snapshot: &Snapshot, dir: &Path) -> bool {
     dumps(snapshot).into_iter().filter_map(directory).any(|own| Path::new(own) == dir)
 }
 
-/// Like `torn`, for a machine that is rebuilt.
+/// Like `data_dir_excludes`, for a machine that is rebuilt.
 pub(crate) fn rebuild_excludes(snapshot: &Snapshot) -> Vec<String> {
     dumps(snapshot).into_iter().flat_map(resident::inconsistent_files).collect()
 }
 
-/// Whether a rebuild loads `dump`. The others need programs that only run once the machine has started.
+/// Whether a rebuild loads `dump`. The others need programs that only run once the machine has booted.
 pub(crate) fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
     let is_file = dump.engine().is_some_and(DatabaseEngine::is_file) && dump.details.contains_key("path");
     is_file || ResidentServer::of(dump, "/").is_some()
@@ -74,7 +74,7 @@ fn add_bare_metal(context: &InitContext<'_>, dumps: &[&Attachment], draft: &mut 
         dumps.iter().partition(|dump| is_loaded_in_rebuild(dump));
     let table = PlanTable::Component("files".into());
     if !later.is_empty() {
-        draft.comment_table(&table, "\nThese databases are restored when the machine has started:");
+        draft.comment_table(&table, "\nThese databases are restored after the machine has booted:");
     }
     for dump in later {
         let (name, options) = (escape::shell(&dump.name), options_after_rebuild(dump));

@@ -40,7 +40,7 @@ pub fn normalize(typed: &str) -> Result<String, String> {
     }
     let (old, new) = split(typed);
     let new = match new.split_once(':') {
-        Some(("image", "")) => return Err("an image is named as image:FILE".into()),
+        Some(("image", "")) => return Err("specify an image as image:FILE".into()),
         Some(("image", file)) => format!("image:{}", absolute(Path::new(file)).display()),
         Some(("serial" | "wwn" | "path", _)) => new.to_owned(),
         _ if new.starts_with("/dev/") => new.to_owned(),
@@ -108,7 +108,7 @@ pub fn parse_interface(
     mac.filter(|_| had.contains(&old)).map(|mac| InterfaceSpec { name: old.into(), mac }).ok_or_else(|| {
         let has: String = here.iter().map(|one| format!(", or {}", one.name)).collect();
         RescueError::Infeasible(format!(
-            "--interface {typed} is not OLD=NEW: the old cards are [{}]; a new one is a hardware address{has}",
+            "--interface {typed} is not OLD=NEW: OLD must be one of [{}]; NEW must be a MAC address{has}",
             had.join(", ")
         ))
     })
@@ -119,7 +119,7 @@ fn describe(disks: &[(&StorageDevice, &PhysicalDisk)]) -> String {
         format!("{} ({})", identity_of(device, disk), size(device.size_bytes))
     };
     if disks.is_empty() {
-        "none that its backup knows".into()
+        "no disks recorded in its backup".into()
     } else {
         disks.iter().map(one).collect::<Vec<_>>().join("; ")
     }

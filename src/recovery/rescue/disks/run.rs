@@ -16,7 +16,7 @@ use crate::rescue::evaluate::{apply_plan, evaluate_dumps, record_times};
 use crate::rescue::host::HostRescue;
 use crate::rescue::record::{FILES, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
 
-/// How often the files of a snapshot are tried, before the rebuild goes on without those that fail.
+/// The number of attempts to restore a snapshot's files before the rebuild continues without the failed ones.
 const ATTEMPTS: u32 = 2;
 
 /// How a rebuild has ended.
@@ -121,7 +121,7 @@ fn report_files(
                 RecoveryVerdict::Damage,
                 FILES,
                 &step.title,
-                why.unwrap_or("it has failed in an earlier run"),
+                why.unwrap_or("the step failed in an earlier run"),
             );
             continue;
         }
@@ -137,12 +137,12 @@ fn report_files(
             RecoveryVerdict::Partial,
             FILES,
             original.name,
-            "some entries are incomplete; the lines above name them",
+            "some entries are incomplete; they are listed above",
         );
     }
 }
 
-/// Reports the saved disks for which the rebuild has made no device.
+/// Reports the saved disks for which the rebuild has created no device.
 fn report_unrestored_disks(original: &OriginalHost<'_>, plan: &BuiltPlan, job: &mut JobRecovery) {
     for part in original.jobs.iter().flat_map(|job| &job.parts) {
         let is_left = |source: &&String| {
@@ -181,19 +181,19 @@ fn report_unloaded_dumps(original: &OriginalHost<'_>, plan: &BuiltPlan, job: &mu
                 .flat_map(|all| all.lines())
                 .any(|path| hardware.is_on_surviving_fs(path) != is_kept)
             {
-                let why = "only a part of its files has survived, so its server will not work: make that anew, and load the dump";
+                let why = "only some of the database's files survived, so its server will not work: reinitialise the server, then load the dump";
                 job.skip_dump(&dump.name, why, FindingCause::Other);
             } else if is_kept {
                 job.not_compared.push(format!("database {}, which has survived", dump.name));
             } else if !is_loaded_in_rebuild(dump) || !plan.content.steps.iter().any(is_its) {
                 let problem =
                     FindingCause::AfterBoot { snapshot: part.id, options: options_after_rebuild(dump) };
-                job.skip_dump(&dump.name, "it can only be restored once the machine has started", problem);
+                job.skip_dump(&dump.name, "it can only be restored after the machine has booted", problem);
             } else if let Some(only) =
                 dump.details.get("only").filter(|_| ResidentServer::of(dump, "/").is_some())
             {
                 let why = format!(
-                    "the job dumps only {only}, so the server has lost any other database; name those that you do \
+                    "the job dumps only {only}, so the server has lost any other database; list the databases you do \
                      not need in `exclude` instead"
                 );
                 job.add_finding(RecoveryFinding::new(RecoveryVerdict::Partial, "backup", &dump.name, why));

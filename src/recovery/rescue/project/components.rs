@@ -92,8 +92,8 @@ impl ProjectRescue {
             .collect()
     }
 
-    /// Directs the loads of `part` into the project. Returns the containers of its servers with their engines, the loads
-    /// that the other services wait for, and `last` with those that the containers wait for.
+    /// Redirects the dump loads of `part` to the project's containers. Returns the database containers with their engines,
+    /// the loads that the other services depend on, and `last` plus the loads that creating the containers depends on.
     fn route_dumps<'p>(
         &'p self,
         file: &mut PlanFile,
@@ -129,7 +129,7 @@ impl ProjectRescue {
             if let Some(container) = container.filter(|_| self.runtime.is_some() && self.can_start()) {
                 servers.push((container, engine.name()));
                 load.needs.push(format!("servers{suffix}"));
-                // The usual images make an empty database at their first start.
+                // The standard images create an empty database on first start.
                 if self.start == ProjectMode::Replace || self.layout.is_new(&self.record, container) {
                     (load.method, load.restored) = (Some("replace".into()), Vec::new());
                     loads.push(name.clone());
@@ -206,7 +206,7 @@ impl ProjectRescue {
     }
 }
 
-/// The call that makes `network` if it is missing.
+/// The call that creates `network` if it is missing.
 fn create_network_call(network: &ContainerNetwork) -> Vec<String> {
     let mut call = to_argv(["network", &network.name, &format!("--driver={}", network.driver)]);
     for subnet in &network.subnets {

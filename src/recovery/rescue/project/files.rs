@@ -94,7 +94,7 @@ impl ProjectLayout {
         places
     }
 
-    /// Prepares `--replace` on a machine with the containers `all`. Returns the folders that stay as they are, or why
+    /// Prepares `--replace` on a machine with the containers `all`. Returns the folders that are left unchanged, or why
     /// the project cannot be replaced.
     pub(crate) fn resolve_sharing(
         &mut self,
@@ -119,7 +119,7 @@ impl ProjectLayout {
         Ok(&self.sharing.preserved)
     }
 
-    /// The patterns for the preserved folders that lie below any of `tops`.
+    /// The patterns for the preserved folders below any of `tops`.
     fn preserved_below(&self, tops: &[PathBuf]) -> Vec<String> {
         let is_below = |path: &&PathBuf| tops.iter().any(|top| path.starts_with(top));
         outermost(self.sharing.preserved.iter().filter(is_below).cloned())
@@ -128,7 +128,7 @@ impl ProjectLayout {
             .collect()
     }
 
-    /// Whether the file `path` of this machine lies in one of the project's folders `tops`, and is not preserved.
+    /// Whether the file `path` of this machine is inside one of the project's folders `tops`, and is not preserved.
     pub(crate) fn has_file(&self, record: &ProjectRecord, tops: &[PathBuf], path: &Path) -> bool {
         let in_snapshot =
             |top: &PathBuf| Some(top.join(path.strip_prefix(self.destination_of(record, top)).ok()?));
@@ -139,7 +139,7 @@ impl ProjectLayout {
         self.has_data
     }
 
-    /// Whether the data directory `path` of a dumped server comes back as files.
+    /// Whether the data directory `path` of a dumped server is restored as files.
     pub(crate) fn has_server(&self, path: &Path) -> bool {
         self.servers.1 && self.servers.0.iter().any(|own| own == path)
     }
@@ -169,7 +169,7 @@ impl ProjectLayout {
         let tell = |(saved, top, place): (&SavedVolume, &RootDirectory, &VolumeDestination)| {
             let [path, now] = [&top.path, &place.path].map(|path| shell(&path.to_string_lossy()));
             let why = format!(
-                "its files are not restored, because its storage may have newer ones; if they are lost, start \
+                "the volume was not restored, because its storage may have newer files; if they are lost, start \
                  the project, and run: lifeboat restore latest@{job}:{path} --target {now}"
             );
             (record.volume_title(&saved.volume), why)
@@ -251,7 +251,7 @@ impl ProjectLayout {
         last
     }
 
-    /// The calls that make the volumes which are missing.
+    /// The calls that create the missing volumes.
     pub(crate) fn create_volume_calls(&self, record: &ProjectRecord) -> Vec<Vec<String>> {
         let mut calls = Vec::new();
         for (SavedVolume { volume, .. }, place) in record.volumes.iter().zip(&self.volumes) {
@@ -260,7 +260,7 @@ impl ProjectLayout {
             }
             let place = if place.is_restored { place.path.display().to_string() } else { String::new() };
             let mut call = to_argv(["volume", &volume.name, &place, &format!("--driver={}", volume.driver)]);
-            // podman lists what it has read out of `o` under names in capitals.
+            // podman also lists the values that it parsed from the `o` option, under upper-case names.
             let options = volume.options.iter().filter(|(name, _)| name.chars().any(char::is_lowercase));
             call.extend(options.map(|(name, value)| format!("--opt={name}={value}")));
             call.extend(volume.labels.iter().map(|(name, value)| format!("--label={name}={value}")));
@@ -313,7 +313,7 @@ impl ProjectLayout {
         )
     }
 
-    /// Whether the server in `container` will start without any data of this machine, so that none can be lost.
+    /// Whether the server in `container` starts without existing data on this machine, so that no data can be lost.
     pub(crate) fn is_new(&self, record: &ProjectRecord, container: &Container) -> bool {
         let volumes = container.mounts.iter().filter(|mount| mount.kind == "volume");
         let dumped = record.dumped.iter().filter(|(name, _)| *name == container.name);
@@ -325,7 +325,7 @@ impl ProjectLayout {
     }
 }
 
-/// Whether `path` has no file at any depth. A runtime makes the directories that it mounts on, and so does `mkfs`.
+/// Whether `path` has no file at any depth. Empty directories are ignored: runtimes and `mkfs` create them.
 fn is_empty(path: &Path) -> bool {
     let is_bare = |entry: std::io::Result<std::fs::DirEntry>| {
         entry.is_ok_and(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()) && is_empty(&entry.path()))

@@ -17,17 +17,17 @@ const MARKER_MAX_BYTES: u64 = 1 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProjectMode {
-    /// It has no data here, or only what an unfinished rescue has written.
+    /// The project has no data on this machine, or only what an unfinished rescue has written.
     Restore,
-    /// Its containers are removed, and its data become those of the snapshot.
+    /// The project's containers are removed, and its data is replaced with the snapshot's.
     Replace,
-    /// An earlier rescue has started it from this snapshot, so it may have newer data. It is only kept running.
+    /// An earlier rescue started the project from this snapshot, so it may have newer data. It is only kept running.
     Keep,
-    /// It has other data here.
+    /// The project has other data on this machine.
     Refuse,
 }
 
-/// The file that says how far a rescue of one snapshot has got with its project.
+/// The file that records the progress of a project's rescue from one snapshot.
 pub(crate) struct ProjectMarker {
     file: PathBuf,
     snapshot: SnapshotId,
@@ -85,7 +85,7 @@ impl ProjectMode {
         let is_guest =
             record.directory.as_ref().is_some_and(|path| record.is_shared_directory(&record.real_path(path)));
         let has_neighbours = (replaces || is_guest) && record.compose_files.iter().any(|file| file.exists());
-        // What an earlier rescue has started may be gone again.
+        // A project that an earlier rescue started may have been removed since.
         let marked = marker.read().filter(|marked| *marked != ProjectMode::Keep || is_here);
         Self::of(marked, is_here || has_neighbours, serves, replaces)
     }

@@ -13,11 +13,11 @@ use machine::model::containers::Container;
 /// What `--replace` does with the paths of a project, as its snapshot names them.
 #[derive(Default)]
 pub(crate) struct ReplaceScope {
-    /// These become equal to the snapshot.
+    /// Paths that are made identical to the snapshot.
     pub cleared: Vec<PathBuf>,
-    /// These stay as they are.
+    /// Paths that are left unchanged.
     pub preserved: BTreeSet<PathBuf>,
-    /// These are restored, even inside a preserved folder.
+    /// Paths that are restored, even inside a preserved folder.
     pub needed: BTreeSet<PathBuf>,
 }
 
@@ -106,7 +106,7 @@ impl ReplaceScope {
         Ok(Self { cleared, preserved, needed })
     }
 
-    /// Whether `path` stays as it is.
+    /// Whether `path` is left unchanged.
     pub(crate) fn preserves(&self, path: &Path) -> bool {
         let nearest = |all: &BTreeSet<PathBuf>| all.iter().rfind(|top| path.starts_with(top)).cloned();
         nearest(&self.preserved) > nearest(&self.needed)
@@ -134,14 +134,14 @@ fn ensure_unshared(
     let place = database.display();
     if record.is_shared_directory(database) {
         return Err(format!(
-            "it has a database in {place}, among files that are not its own; stop it, and bring its files back with \
+            "it has a database in {place}, among files that are not its own; stop it, and restore its files with \
              `lifeboat restore`"
         ));
     }
     match neighbours.written.iter().find(|(path, one)| path == database && one.is_running) {
         Some((_, one)) => Err(format!(
-            "it has a database in {place}, which the container {} writes to as well; if all of that folder may go \
-             back, stop that container, and repeat this",
+            "it has a database in {place}, which the container {} also writes to; if that whole folder may be rolled \
+             back, stop that container, then rerun this command",
             one.name
         )),
         None => Ok(()),

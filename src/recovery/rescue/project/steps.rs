@@ -22,7 +22,7 @@ enum ImageSource {
     /// From this file of the snapshot.
     Load(String),
     Pull,
-    /// Its record has no digest, and compose takes whatever has its name.
+    /// No digest was recorded, so compose uses any image with that name.
     Unknown,
 }
 
@@ -174,7 +174,7 @@ impl<'r> ComposeCommands<'r> {
         calls
     }
 
-    /// Starts the server of `engine` in `container`, and waits until it answers.
+    /// Starts the server of `engine` in `container`, and waits until it responds.
     pub(crate) fn start_server(&self, container: &Container, engine: &str) -> CommandLine {
         self.call(["serve", &self.name_of(container), engine])
     }

@@ -269,10 +269,10 @@ impl RunbookEngine<'_> {
         let wanted = call.contains.as_ref().map(fill).transpose()?;
         let fault = match wanted {
             _ if !is_expected => {
-                Some(format!("the answer has status {}: {}", answer.status, tail(text.trim())))
+                Some(format!("the response has status {}: {}", answer.status, tail(text.trim())))
             }
             Some(wanted) if !text.contains(&wanted) => Some(format!(
-                "the answer does not contain \
+                "the response does not contain \
                  \"{wanted}\""
             )),
             _ => None,

@@ -62,7 +62,7 @@ impl RunbookEngine<'_> {
                 render(file, &values).and_then(|file| {
                     match home.resolve_argument(Path::new(&file)).try_exists() {
                         Ok(true) => Ok(()),
-                        Ok(false) => Err(UnmetCondition::False(format!("there is no {file}"))),
+                        Ok(false) => Err(UnmetCondition::False(format!("{file} does not exist"))),
                         Err(error) => Err(UnmetCondition::Unknown(format!("{file}: {error}"))),
                     }
                 })
@@ -121,5 +121,5 @@ fn check_listening(at: &str) -> Result<(), UnmetCondition> {
             Err(error) => unknown = Some(UnmetCondition::Unknown(format!("cannot connect to {at}: {error}"))),
         }
     }
-    Err(unknown.unwrap_or_else(|| UnmetCondition::False(format!("nothing listens at {at}"))))
+    Err(unknown.unwrap_or_else(|| UnmetCondition::False(format!("nothing is listening on {at}"))))
 }

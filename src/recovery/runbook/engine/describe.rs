@@ -48,7 +48,7 @@ pub(crate) fn lifeboat_arguments(
             let argv = plan.arguments.iter().map(text).collect::<Result<Vec<String>, String>>()?;
             Ok([vec!["plan".to_owned(), plan.verb.clone(), text(&plan.file)?], argv].concat())
         }
-        _ => Err("it runs no command of lifeboat".into()),
+        _ => Err("the step does not run a lifeboat command".into()),
     }
 }
 
@@ -146,7 +146,7 @@ pub(crate) fn describe(step: &RunbookStep, values: &Value) -> Vec<String> {
     match &step.action {
         StepAction::Notify(notify) => {
             let title = step.title_with(values);
-            lines.push(format!("tell {} ({}): {title}", list(&notify.to, values), notify.severity.as_str()));
+            lines.push(format!("notify {} ({}): {title}", list(&notify.to, values), notify.severity.as_str()));
             lines.extend(text(&notify.message).lines().map(|line| format!("  {line}")));
         }
         StepAction::Approval(approval) => {
@@ -181,7 +181,7 @@ pub(crate) fn describe(step: &RunbookStep, values: &Value) -> Vec<String> {
             lines.push(Invocation::new("lifeboat", argv.unwrap_or_default()).display());
         }
         StepAction::Parallel(steps) => {
-            lines.push(format!("{} at once", counted(steps.len() as u64, "step", "steps")))
+            lines.push(format!("{} in parallel", counted(steps.len() as u64, "step", "steps")))
         }
         StepAction::Nested(nested) => lines.push(format!("run all of runbook {}", nested.name)),
         StepAction::Choice(choice) => {
@@ -209,7 +209,7 @@ fn describe_wait(step: &RunbookStep, asking: &AnswerPolicy, values: &Value) -> V
         lines.push(format!("notify {} that an answer is needed", list(&asking.notify, values)));
     }
     if let Some(escalate) = &asking.escalate {
-        lines.push(format!("if nobody answers, do {} and wait again", escalate.name));
+        lines.push(format!("if nobody answers, run {} and wait again", escalate.name));
     }
     if step.timeout.is_some() {
         lines.push(match &asking.on_timeout {
@@ -230,7 +230,7 @@ fn program(program: &ProgramSpec, values: &Value) -> Vec<String> {
             lines.push(format!("run {}", Invocation::new(name, argv).display()));
         }
         Executable::Script { text, shell } => {
-            lines.push(format!("run a script by {shell}:"));
+            lines.push(format!("run a script with {shell}:"));
             lines.extend(text.trim_end().lines().map(|line| format!("  {line}")));
         }
     }
@@ -265,8 +265,8 @@ fn condition_text(condition: &StepCondition, values: &Value) -> String {
                 lines => format!("a script of {} lines succeeds", lines.len()),
             },
         },
-        StepCondition::Http(one) => format!("{} answers as expected", call(one, values)),
-        StepCondition::Tcp(address) => format!("something listens at {}", address.preview(values)),
+        StepCondition::Http(one) => format!("{} responds as expected", call(one, values)),
+        StepCondition::Tcp(address) => format!("something is listening on {}", address.preview(values)),
         StepCondition::File(file) => format!("{} exists", file.preview(values)),
         StepCondition::Expression(expression) => expression.text.clone(),
     }

@@ -163,7 +163,7 @@ impl RunbookEngine<'_> {
         let handlers = scope.runbook.handler_ids();
         let steps = order(&scope.runbook.steps, &handlers).map_err(|cycle| RunbookError::InvalidJournal {
             run: self.log.with_state(|state| state.header.run.clone()),
-            what: format!("steps need each other: {}", cycle.join(", ")),
+            what: format!("steps depend on each other: {}", cycle.join(", ")),
         })?;
         for step in steps {
             let flow = self.step(scope, step, scope.path(step))?;

@@ -48,7 +48,7 @@ pub(crate) fn prepare(
         Executable::Arguments(arguments) => {
             let words = arguments.iter().map(fill).collect::<Result<Vec<String>, String>>()?;
             let mut words = words.into_iter();
-            let program = words.next().filter(|word| !word.is_empty()).ok_or("its program has no name")?;
+            let program = words.next().filter(|word| !word.is_empty()).ok_or("the program name is empty")?;
             Invocation::new(program, words)
         }
     };
@@ -128,7 +128,7 @@ fn ids(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
     let name = group.unwrap_or(user);
     let gid = name.parse().ok().or_else(|| owners.gid_of(name));
     let gid =
-        gid.ok_or_else(|| format!("there is no group {name} on this machine; name one with `group`"))?;
+        gid.ok_or_else(|| format!("there is no group {name} on this machine; specify one with `group`"))?;
     Ok((uid, gid))
 }
 

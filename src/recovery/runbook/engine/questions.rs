@@ -29,7 +29,7 @@ impl RunbookEngine<'_> {
         (values, reached_nobody): (&Value, bool),
     ) -> Result<ActionResult, RunbookError> {
         let Some(asking) = step.action.answer_policy() else {
-            return Ok(ActionResult::failed_permanently("it asks nobody"));
+            return Ok(ActionResult::failed_permanently("the step does not ask for an answer"));
         };
         if let Some(done) = self.record_question(step, path, values)? {
             return Ok(done);
@@ -37,7 +37,7 @@ impl RunbookEngine<'_> {
         self.request_answer(step, path, asking, values);
         loop {
             let Some(asked) = self.question_state(path) else {
-                return Ok(ActionResult::failed_permanently("its question is missing"));
+                return Ok(ActionResult::failed_permanently("the step's question is missing"));
             };
             if let Some(done) = result_from_answers(&asked) {
                 return Ok(done);
@@ -236,7 +236,7 @@ fn render_question(
         StepAction::Manual(manual) => (&manual.instruction, 1, Vec::new(), manual.evidence),
         StepAction::Choice(choice) => (&choice.question, 1, choice.options.clone(), EvidenceForm::None),
         StepAction::Notify(notify) => (&notify.message, 1, Vec::new(), EvidenceForm::None),
-        _ => return Err("it asks nobody".into()),
+        _ => return Err("the step does not ask for an answer".into()),
     };
     let text = |template: &TextTemplate| template.render(values);
     Ok(OperatorQuestion {

@@ -60,7 +60,7 @@ impl RunbookScope<'_> {
                 }
                 None => match &input.value.default {
                     Some(default) => default.clone(),
-                    None => return Err(format!("runbook {} needs the input {}", inner.name, input.name)),
+                    None => return Err(format!("runbook {} requires the input {}", inner.name, input.name)),
                 },
             };
             inputs.insert(input.name.clone(), value);

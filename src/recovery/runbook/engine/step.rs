@@ -179,7 +179,7 @@ impl RunbookEngine<'_> {
                 Some(StepEnd::Skipped) if is_blocked => {
                     return RunDecision::No(
                         SkipReason::Blocked,
-                        format!("it needs {}, which was left out", need.name),
+                        format!("it needs {}, which was skipped", need.name),
                     );
                 }
                 _ => {}
@@ -263,7 +263,7 @@ impl RunbookEngine<'_> {
                 return Ok(InDoubtResolution::Repeat);
             }
             None | Some(Ok(Err(UnmetCondition::Unknown(_)))) if step.may_repeat() && alive.is_empty() => {
-                settled(false, "it may be repeated")?;
+                settled(false, "safe to repeat")?;
                 return Ok(InDoubtResolution::Repeat);
             }
             Some(Ok(Err(UnmetCondition::Unknown(why)))) => {

@@ -49,7 +49,7 @@ fn expression<'t>(text: &'t str, end: Option<&str>) -> Result<&'t str, String> {
         }
         (rest, tokens) = (rest.trim_start(), tokens + 1);
         if tokens > TOKENS_MAX {
-            return Err(format!("has more than {TOKENS_MAX} words and signs in one expression"));
+            return Err(format!("has more than {TOKENS_MAX} tokens in one expression"));
         }
         if depth > DEPTH_MAX {
             return Err(format!("nests brackets more than {DEPTH_MAX} deep"));

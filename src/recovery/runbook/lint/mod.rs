@@ -74,14 +74,14 @@ fn check_step_references(runbook: &Runbook, steps: &[&RunbookStep]) -> Vec<Diagn
                 None => format!("step {} needs {}, which does not exist", step.id, need.name),
                 Some(other) if other.id == step.id => format!("step {} needs itself", step.id),
                 Some(other) if other.phase > step.phase => format!(
-                    "step {} of {} needs {}, which belongs to {}",
+                    "step {} in phase {} needs {}, which is in the later phase {}",
                     step.id,
                     step.phase.as_str(),
                     other.id,
                     other.phase.as_str()
                 ),
                 Some(other) if handlers.contains(&other.id) && !handlers.contains(&step.id) => format!(
-                    "step {} can never be reached: it needs {}, which is done only after a failure",
+                    "step {} can never be reached: it needs {}, which runs only after a failure",
                     step.id, other.id
                 ),
                 Some(_) => continue,
@@ -90,10 +90,10 @@ fn check_step_references(runbook: &Runbook, steps: &[&RunbookStep]) -> Vec<Diagn
         }
         for handler in step.handlers() {
             let message = match steps.iter().find(|other| other.id == handler.name) {
-                None => format!("step {} names {}, which does not exist", step.id, handler.name),
-                Some(other) if other.id == step.id => format!("step {} names itself", step.id),
+                None => format!("step {} refers to {}, which does not exist", step.id, handler.name),
+                Some(other) if other.id == step.id => format!("step {} refers to itself", step.id),
                 Some(other) if other.handlers().any(|next| next.name == step.id) => {
-                    format!("steps {} and {} name each other", step.id, other.id)
+                    format!("steps {} and {} refer to each other", step.id, other.id)
                 }
                 Some(_) => continue,
             };
@@ -115,7 +115,7 @@ fn cycles(runbook: &Runbook) -> Vec<Diagnostic> {
             && cycle.len() > 1
         {
             let path = cycle.iter().chain(cycle.first()).cloned().collect::<Vec<_>>().join(" → ");
-            let message = format!("these steps need each other, so none can begin: {path}");
+            let message = format!("these steps depend on each other, so none can start: {path}");
             findings.push(Diagnostic::at(step.span.clone(), message));
         }
         steps.iter().for_each(|step| each(step.children(), handlers, findings));
@@ -131,7 +131,7 @@ fn check_step(step: &RunbookStep, context: &LintContext) -> Vec<Diagnostic> {
     let here = || step.span.clone();
     if let Some(asking) = step.action.answer_policy() {
         if step.timeout.is_none() {
-            let text = format!("step {} waits for people without a time limit", step.id);
+            let text = format!("step {} waits for people without a timeout", step.id);
             report(
                 Diagnostic::warning(here(), text)
                     .expected("a `timeout`, and `escalate` or `on_timeout` for when it expires"),
@@ -145,7 +145,7 @@ fn check_step(step: &RunbookStep, context: &LintContext) -> Vec<Diagnostic> {
             let count = approval.answer_policy.who.len();
             if named && count > 0 && (count as u32) < approval.quorum {
                 let text =
-                    format!("step {} asks for {} approvals of {count} people", step.id, approval.quorum);
+                    format!("step {} requires {} approvals, but only {count} may answer", step.id, approval.quorum);
                 report(Diagnostic::at(here(), text));
             }
             if asking.on_timeout == OnTimeout::Proceed {
@@ -156,7 +156,7 @@ fn check_step(step: &RunbookStep, context: &LintContext) -> Vec<Diagnostic> {
         if step.retry.count > 0 {
             report(Diagnostic::warning(
                 here(),
-                format!("step {} asks people, so `retry` has no effect", step.id),
+                format!("step {} waits for people, so `retry` has no effect", step.id),
             ));
         }
     }
@@ -225,7 +225,7 @@ fn misplaced_templates(step: &RunbookStep, what: &Executable) -> Option<Diagnost
                 roots.iter().any(|root| part.starts_with(root))
             });
             is_filled.then(|| {
-                let text = format!("names are not filled in inside scripts, as in that of step {}", step.id);
+                let text = format!("the script of step {} contains a template, but templates are not expanded in scripts", step.id);
                 Diagnostic::at(step.span.clone(), text).expected(advice)
             })
         }
@@ -254,7 +254,7 @@ fn nested(runbook: &Runbook, context: &LintContext) -> Vec<Diagnostic> {
         }
         for needed in inner.inputs.iter().filter(|input| input.value.default.is_none()) {
             if !nested.inputs.iter().any(|given| given.name == needed.name) {
-                let text = format!("runbook {} needs the input {}", nested.name, needed.name);
+                let text = format!("runbook {} requires the input {}", nested.name, needed.name);
                 findings.push(Diagnostic::at(nested.span.clone(), text));
             }
         }

@@ -15,7 +15,7 @@ const SECRET_PREFIXES: [(&str, &str); 10] = [
     ("-----BEGIN PRIVATE KEY", "a private key"),
     ("ghp_", "a GitHub token"),
     ("xoxb-", "a Slack token"),
-    ("hooks.slack.com/services/", "a Slack webhook, whose address is its secret"),
+    ("hooks.slack.com/services/", "a Slack webhook, whose URL is a secret"),
     ("AKIA", "an AWS access key"),
     ("glpat-", "a GitLab token"),
     ("SG.", "a SendGrid key"),

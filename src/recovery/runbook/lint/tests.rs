@@ -28,16 +28,16 @@ fn step(more: &str) -> String {
 fn mistakes_of_form_are_told_with_their_lines() {
     for (body, line, message) in [
         (step("tiemout = \"5m\""), 5, "has no key `tiemout`"),
-        (step("timeout = \"5 minutes\""), 5, "`timeout`: a duration is"),
+        (step("timeout = \"5 minutes\""), 5, "`timeout`: expected a duration"),
         (step("retry = { backoff = \"1s\" }"), 5, "lacks the key `count`"),
         (step("retry = { count = 1000 }"), 5, "`count` is out of range"),
-        (step("on_failure = \"explode\""), 5, "`on_failure`: not understood"),
+        (step("on_failure = \"explode\""), 5, "`on_failure`: invalid value"),
         (step("script = \"true\""), 2, "either `run` or `script`"),
         (step("idempotent = \"yes\""), 5, "`idempotent` cannot be a string"),
         (step("check = { file = \"/a\", tcp = \"b:1\" }"), 5, "exactly one of"),
-        (step("drill = \"suppress\""), 5, "`drill`: not understood"),
+        (step("drill = \"suppress\""), 5, "`drill`: invalid value"),
         ("[[step]]\nid = \"a\"\nkind = \"dance\"".into(), 3, "`kind` cannot be `dance`"),
-        ("[[step]]\nid = \"A-b\"\nkind = \"wait\"\nfor = \"1s\"".into(), 2, "cannot be an id"),
+        ("[[step]]\nid = \"A-b\"\nkind = \"wait\"\nfor = \"1s\"".into(), 2, "is not a valid id"),
         ("[[step]]\nkind = \"wait\"\nfor = \"1s\"".into(), 1, "lacks the key `id`"),
         ("[[step]]\nid = \"a\"\nkind = \"notify\"\nto = [\"x\"]".into(), 2, "lacks the key `message`"),
         ("[[step]]\nid = \"a\"\nkind = \"restore\"".into(), 2, "`target` or `in_place"),
@@ -71,7 +71,7 @@ fn mistakes_of_meaning_are_told_with_their_lines() {
         (wait("a", "needs = [\"b\"]"), 5, "needs b, which does not exist"),
         (wait("a", "needs = [\"b\"]") + &wait("b", "needs = [\"a\"]"), 2, "a → b → a"),
         (wait("a", "needs = [\"a\"]"), 5, "needs itself"),
-        (wait("a", "needs = [\"b\"]") + &wait("b", "phase = \"recovery\""), 5, "belongs to recovery"),
+        (wait("a", "needs = [\"b\"]") + &wait("b", "phase = \"recovery\""), 5, "later phase recovery"),
         (wait("a", "when = \"false\""), 2, "can never be reached"),
         (
             wait("a", "on_failure = { step = \"b\" }") + &wait("b", "") + &wait("c", "needs = [\"b\"]"),
@@ -100,14 +100,14 @@ fn mistakes_of_meaning_are_told_with_their_lines() {
             script = \"rm {{ run.id }}\""
                 .into(),
             2,
-            "names are not filled in",
+            "templates are not expanded",
         ),
         (
             "[[step]]\nid = \"a\"\nkind = \"approval\"\nquestion = \"?\"\nquorum = 3\n\
             who = [\"x\", \"y\"]\ntimeout = \"1h\""
                 .into(),
             2,
-            "3 approvals of 2 people",
+            "3 approvals, but only 2 may answer",
         ),
         ("[[step]]\nid = \"a\"\nkind = \"runbook\"\nrunbook = \"other\"".into(), 4, "no runbook other"),
         (
@@ -115,7 +115,7 @@ fn mistakes_of_meaning_are_told_with_their_lines() {
             instruction = \"x\""
                 .into(),
             2,
-            "waits for people without a time limit",
+            "waits for people without a timeout",
         ),
     ] {
         expect(&body, line, message);
@@ -155,7 +155,7 @@ fn inputs_of_a_nested_runbook_are_held_against_it() {
     let messages: Vec<String> =
         lint("o", &outer, &context).1.into_iter().map(|finding| finding.message).collect();
     assert!(messages.iter().any(|text| text.contains("no input sight")), "{messages:?}");
-    assert!(messages.iter().any(|text| text.contains("needs the input site")), "{messages:?}");
+    assert!(messages.iter().any(|text| text.contains("requires the input site")), "{messages:?}");
 }
 
 #[test]

@@ -56,7 +56,7 @@ pub fn read(name: &str, source: &str) -> (Runbook, Vec<Diagnostic>) {
     runbook.steps = step::steps(&file, Phase::Activation, 0, &mut diagnostics);
     let too_many = runbook.all_steps().get(STEPS_MAX).map(|step| step.span.clone());
     if let Some(span) = too_many {
-        diagnostics = vec![Diagnostic::at(span, format!("a runbook has at most {STEPS_MAX} steps"))];
+        diagnostics = vec![Diagnostic::at(span, format!("a runbook may have at most {STEPS_MAX} steps"))];
         runbook.steps.clear();
     }
     if listed_tables(file.get("step")).is_empty() {
@@ -81,7 +81,7 @@ fn named<T>(key: &TomlKey<'_>, value: T, diagnostics: &mut Vec<Diagnostic>) -> O
         return Some(NamedValue { name, span: key.span(), value });
     }
     let diagnostic =
-        Diagnostic::at(key.span(), format!("no text or condition could refer to the name `{name}`"));
+        Diagnostic::at(key.span(), format!("the name `{name}` cannot be used in templates or conditions"));
     diagnostics.push(diagnostic.expected("letters a-z, digits and _, beginning with a letter"));
     None
 }
@@ -111,7 +111,7 @@ fn input(
             DeValue::String(text) => Some(Json::from(text.as_ref())),
             number => integer(number).map(Json::from),
         };
-        let read = read.ok_or("it is of another type".to_owned()).and_then(|read| kind.validate(read));
+        let read = read.ok_or("it has the wrong type".to_owned()).and_then(|read| kind.validate(read));
         read.map_err(|why| {
             let message = format!("`default` of {}: {why}", table.label);
             diagnostics.push(Diagnostic::at(value.span(), message).expected(kind.expected()));
@@ -155,7 +155,7 @@ impl InputKind {
     /// A description of the type.
     pub fn expected(&self) -> String {
         match self {
-            InputKind::Text => "a text of one line".into(),
+            InputKind::Text => "a single line of text".into(),
             InputKind::Integer => "a whole number".into(),
             InputKind::Boolean => "true or false".into(),
             InputKind::Path => "an absolute path".into(),

@@ -136,7 +136,7 @@ fn action(
             arguments: table.templates("arguments"),
         }),
         "parallel" if depth >= DEPTH_MAX || listed_tables(table.get("step")).is_empty() => {
-            let message = format!("{} needs steps of its own, at most {DEPTH_MAX} deep", table.label);
+            let message = format!("{} requires child steps, nested at most {DEPTH_MAX} deep", table.label);
             diagnostics.push(Diagnostic::at(table.span.clone(), message));
             return None;
         }
@@ -168,7 +168,7 @@ fn notify(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepA
     let asking = AnswerPolicy { notify: Vec::new(), ..answer_policy(table) };
     if !is_acknowledged && (asking.escalate.is_some() || !asking.who.is_empty()) {
         let message =
-            format!("{} waits for no acknowledgement, so `who` and `escalate` have no effect", table.label);
+            format!("{} does not wait for an acknowledgement, so `who` and `escalate` have no effect", table.label);
         diagnostics.push(Diagnostic::at(table.span.clone(), message).expected("acknowledge = true"));
     }
     StepAction::Notify(NotifyStep {

@@ -236,7 +236,7 @@ fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) ->
         && took > rto
     {
         gaps.push(format!(
-            "recovery took {}, and the objective is {}",
+            "recovery took {}, but the objective is {}",
             format_duration(took),
             format_duration(rto)
         ));
@@ -251,7 +251,7 @@ fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) ->
             }
             StepStatus::Ended(StepEnd::Done) if step.partial_success().is_some() => {
                 gaps.extend(
-                    step.partial_success().map(|short| format!("step {path} fell short: {}", short.why)),
+                    step.partial_success().map(|short| format!("step {path} did not fully succeed: {}", short.why)),
                 );
             }
             StepStatus::Ended(StepEnd::Done) if is_dry_run(state, step) => gaps.push(format!(
@@ -276,14 +276,14 @@ fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) ->
     for entry in &read.entries {
         match &entry.record {
             RunbookRecord::Settled { step, done, how } => {
-                let what = if *done { "it counts as done" } else { "it was repeated" };
+                let what = if *done { "it is treated as done" } else { "it was repeated" };
                 gaps.push(format!("step {step} was in doubt after an interruption; {what} ({how})"));
             }
             RunbookRecord::PassedOver { operator, host, why: None, .. } => {
                 gaps.push(format!("the claim of {operator} on {host} was overridden without a reason"));
             }
             RunbookRecord::Ignored { answer, why } => {
-                gaps.push(format!("an answer of {} did not count: {why}", answer.by));
+                gaps.push(format!("an answer from {} was ignored: {why}", answer.by));
             }
             _ => {}
         }

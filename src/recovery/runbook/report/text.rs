@@ -15,13 +15,13 @@ pub fn line(entry: &RunbookEntry) -> String {
     let text = match &entry.record {
         RunbookRecord::Began(header) => {
             let mode = header.mode.as_str();
-            format!("{} began {} on {} ({mode})", header.operator, header.runbook, header.host)
+            format!("{} started {} on {} ({mode})", header.operator, header.runbook, header.host)
         }
         RunbookRecord::PassedOver { run, operator, host, why } => {
             let why = why.as_deref().unwrap_or("no reason was given");
             format!("the claim of {operator} on {host} (run {run}) was overridden: {why}")
         }
-        RunbookRecord::Resumed { operator, host } => format!("{operator} resumed it on {host}"),
+        RunbookRecord::Resumed { operator, host } => format!("{operator} resumed the run on {host}"),
         RunbookRecord::Intent { step, attempt, kind, title, .. } => {
             let again = if *attempt > 1 { format!(", attempt {attempt}") } else { String::new() };
             format!("{step}: {kind}: {title}{again}")
@@ -33,10 +33,10 @@ pub fn line(entry: &RunbookEntry) -> String {
             let what = match ask.kind {
                 QuestionKind::Approval => "waits for approval",
                 QuestionKind::Acknowledgement => "waits for an acknowledgement",
-                QuestionKind::Manual => "waits for a person to do it",
+                QuestionKind::Manual => "waits for manual action",
                 QuestionKind::Choice => "waits for a choice",
             };
-            let of = if ask.who.is_empty() { String::new() } else { format!(" of {}", ask.who.join(", ")) };
+            let of = if ask.who.is_empty() { String::new() } else { format!(" from {}", ask.who.join(", ")) };
             format!("{step}: {what}{of}: {}", ask.question)
         }
         RunbookRecord::Answered { answer } => {
@@ -44,22 +44,22 @@ pub fn line(entry: &RunbookEntry) -> String {
             let step = if answer.step.is_empty() { String::new() } else { format!("{}: ", answer.step) };
             let slot = answer.slot.as_ref().map(|(label, _)| format!(", slot {label}")).unwrap_or_default();
             let note = because(&answer.note);
-            format!("{step}{} {}{value} (by {}{slot}){note}", answer.by, answer.deed.past_tense(), answer.via)
+            format!("{step}{} {}{value} (via {}{slot}){note}", answer.by, answer.deed.past_tense(), answer.via)
         }
         RunbookRecord::Ignored { answer, why } => {
-            format!("{}: an answer of {} does not count: {why}", answer.step, answer.by)
+            format!("{}: an answer from {} was ignored: {why}", answer.step, answer.by)
         }
         RunbookRecord::Escalated { step, with } => {
-            format!("{step}: nobody answered; {with} was done, asking once more")
+            format!("{step}: nobody answered; escalated with {with}, asking again")
         }
         RunbookRecord::Doubt { step, why } => format!("{step}: in doubt: {why}"),
         RunbookRecord::Settled { step, done, how } => {
-            format!("{step}: {} ({how})", if *done { "it was done" } else { "it is repeated" })
+            format!("{step}: {} ({how})", if *done { "the step was done" } else { "repeating the step" })
         }
         RunbookRecord::Ended(FinishedStep { step, end, error, by, .. }) => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
             match end {
-                StepEnd::Done if error.is_some() => format!("{step}: NOT all done{}", because(error)),
+                StepEnd::Done if error.is_some() => format!("{step}: only PARTLY done{}", because(error)),
                 StepEnd::Done => format!("{step}: done{by}"),
                 StepEnd::Failed => format!("{step}: failed{}", because(error)),
                 StepEnd::Skipped => format!("{step}: skipped{}", because(error)),
@@ -126,7 +126,7 @@ fn add_overview(report: &RunReport, document: &mut ReportDocument) {
         None => (Tone::Warn, "The run is not finished"),
         Some(RunEnd::Aborted) => (Tone::Bad, "The run was aborted"),
         Some(RunEnd::RolledBack) => (Tone::Bad, "The run was rolled back"),
-        Some(RunEnd::DoneWithFailures) => (Tone::Bad, "Done, but steps have failed"),
+        Some(RunEnd::DoneWithFailures) => (Tone::Bad, "Done, but some steps failed"),
         Some(RunEnd::Done) if report.rto_met == Some(false) => (Tone::Bad, "Recovered, but too late"),
         Some(RunEnd::Done) if is_short => (Tone::Warn, "Done, without a complete recovery"),
         Some(RunEnd::Done) if !report.gaps.is_empty() => (Tone::Warn, "Done, with gaps to close"),
@@ -134,10 +134,10 @@ fn add_overview(report: &RunReport, document: &mut ReportDocument) {
         Some(RunEnd::Done) => (Tone::Good, "The run is done"),
     };
     let detail =
-        format!("{} ({}), begun by {} on {}.", report.title, report.mode, report.operator, report.host);
+        format!("{} ({}), started by {} on {}.", report.title, report.mode, report.operator, report.host);
     document.verdict(tone, headline, &detail);
     let numbers = [
-        (Tone::Dim, seconds(report.total_seconds), "in all"),
+        (Tone::Dim, seconds(report.total_seconds), "total time"),
         (Tone::Dim, seconds(report.machine_seconds), "machine time"),
         (Tone::Dim, seconds(report.people_seconds), "waited for people"),
         (if report.gaps.is_empty() { Tone::Dim } else { tone }, report.gaps.len().to_string(), "gaps"),
@@ -160,7 +160,7 @@ fn facts(report: &RunReport) -> Vec<(String, String)> {
         ("Runbook".to_owned(), format!("{} ({})", report.title, report.runbook)),
         ("Mode".to_owned(), report.mode.to_owned()),
         ("State".to_owned(), report.state.to_owned()),
-        ("Begun".to_owned(), format!("{} by {} on {}", utc(report.began), report.operator, report.host)),
+        ("Started".to_owned(), format!("{} by {} on {}", utc(report.began), report.operator, report.host)),
         ("Ended".to_owned(), utc(report.ended)),
         ("Total time".to_owned(), seconds(report.total_seconds)),
         ("Machine time".to_owned(), seconds(report.machine_seconds)),

@@ -37,7 +37,7 @@ fn remarks(step: &PlannedStep) -> Vec<String> {
     match step.on_failure.as_str() {
         "halt" => {}
         "continue" => remarks.push("If it fails: continue".into()),
-        "rollback" => remarks.push("If it fails: undo everything, last first".into()),
+        "rollback" => remarks.push("If it fails: undo all steps in reverse order".into()),
         other => remarks.push(format!("If it fails: {other}")),
     }
     remarks
@@ -53,9 +53,9 @@ pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], people: &[ContactLi
     };
     paragraph(runbook.description.trim().to_owned());
     paragraph(objectives(runbook).join("; "));
-    paragraph(format!("Begun at {BLANK} by {BLANK}"));
+    paragraph(format!("Started at {BLANK} by {BLANK}"));
     if !runbook.inputs.is_empty() {
-        report.add("Needed first", SectionBody::Pairs(runbook.inputs.iter().map(input).collect()));
+        report.add("Inputs", SectionBody::Pairs(runbook.inputs.iter().map(input).collect()));
     }
     let mut number = 0;
     for (title, steps) in group_by_phase(planned) {
@@ -77,7 +77,7 @@ pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], people: &[ContactLi
     if !people.is_empty() {
         let how = |how: &str| if how.is_empty() { BLANK.to_owned() } else { how.to_owned() };
         let people = people.iter().map(|person| (person.name.clone(), how(&person.details)));
-        report.add("Who is who", SectionBody::Pairs(people.collect()));
+        report.add("Contacts", SectionBody::Pairs(people.collect()));
     }
     report
 }
@@ -92,7 +92,7 @@ pub(crate) fn describe_input(input: &NamedValue<RunbookInput>) -> String {
     let value = &input.value;
     let help = if value.help.is_empty() { value.kind.expected() } else { value.help.clone() };
     let default = value.default.as_ref().map(|default| {
-        format!("; usually {}", default.as_str().map_or_else(|| default.to_string(), str::to_owned))
+        format!("; default: {}", default.as_str().map_or_else(|| default.to_string(), str::to_owned))
     });
     format!("{help}{}", default.unwrap_or_default())
 }

@@ -62,7 +62,7 @@ impl CheckReport {
                 (finding.severity, finding.code, finding.is_mendable) =
                     (CheckSeverity::Warning, "mended", false);
                 finding.what =
-                    "it was damaged or missing, and has been mended; its disk may be failing".into();
+                    "it was damaged or missing, and has been repaired; its disk may be failing".into();
                 finding.set_remedy(Remedy::None);
                 self.damage_count -= 1;
                 self.mendable_count -= 1;

@@ -26,12 +26,12 @@ pub(crate) struct CandidatePack {
     /// The rank of a snapshot that needs it; older ones have lower ranks.
     pub age: usize,
     pub needed_bytes: u64,
-    /// The part of these that no job's newest snapshot needs.
+    /// The needed bytes that no job's newest snapshot needs.
     pub history_bytes: u64,
     chunks: usize,
 }
 
-/// The newest of each job among `snapshots`, which come oldest first: by its date, by its number, and with all its dumps.
+/// Each job's newest snapshots: by date, by sequence number, and with all its dumps. `snapshots` is sorted oldest first.
 pub(crate) fn newest(snapshots: &[Snapshot]) -> HashSet<SnapshotId> {
     let mut jobs: HashMap<String, Vec<&Snapshot>> = HashMap::new();
     snapshots.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));

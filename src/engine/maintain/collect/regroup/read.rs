@@ -45,7 +45,7 @@ impl BatchReader<'_> {
             .collect())
     }
 
-    /// False for a pack from before a rotation: keys that were exported then must go on opening its data.
+    /// False for a pack written before a key rotation: keys exported back then must still be able to decrypt its data.
     pub(crate) fn has_newest_key(&self, pack: &PackRow) -> bool {
         let newest = self.indexed.repository().keyring().pack_recipient(pack.kind).to_string();
         let mut identities = self.indexed.identities(pack.kind).unwrap_or_default().to_vec();

@@ -12,9 +12,9 @@ const WINDOW_BYTES: usize = 24;
 const SKETCH_HASHES: usize = 32;
 /// A chunk joins the cluster with which it shares this many hashes.
 const SHARED_MIN: usize = 4;
-/// Restoring one version decompresses all the others in its block.
+/// Maximum versions per block: restoring one version decompresses all the others.
 const MEMBERS_MAX: usize = 10;
-/// With this many, another member is not worth rewriting the others.
+/// A block with this many versions is not rewritten just to add another.
 const MEMBERS_CLOSED: usize = 7;
 /// Clusters share a block until it has this size.
 const BLOCK_MIN_BYTES: usize = 512 << 10;

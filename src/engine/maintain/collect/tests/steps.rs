@@ -226,7 +226,7 @@ fn one_machine_alone_collects_where_a_store_cannot_keep_two_apart() {
     world.collect(&repository, IMPATIENT).unwrap();
     world.machine = "there";
     let error = world.collect(&repository, IMPATIENT).unwrap_err();
-    assert!(error.to_string().starts_with("here collects garbage"), "{error}");
+    assert!(error.to_string().starts_with("here prunes this repository"), "{error}");
     world.collect(&world.plain(), IMPATIENT).unwrap();
     let old = world.back_up(&repository, &[2]).unwrap();
     world.forget(&repository, old.id).unwrap();
@@ -234,7 +234,7 @@ fn one_machine_alone_collects_where_a_store_cannot_keep_two_apart() {
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 2);
     (world.machine, world.takes_over) = ("here", false);
     let error = world.collect(&repository, IMPATIENT).unwrap_err();
-    assert!(error.to_string().starts_with("there collects garbage"), "{error}");
+    assert!(error.to_string().starts_with("there prunes this repository"), "{error}");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::sys::parallel;
 
 /// Blobs at most this far apart are read with one request from a remote store.
 const GAP_MAX_BYTES: u64 = 512 << 10;
-/// Trees are small and lie together, so a remote store is asked for this much around each.
+/// Trees are small and stored together, so this much is fetched around each from a remote store.
 const WINDOW_BYTES: u64 = 2 << 20;
 const WINDOWS_MAX: usize = 64;
 
@@ -92,7 +92,7 @@ impl<'a> BlobIndex<'a> {
             match files.read::<IndexFile>(&format!("index/{id}"), Some(id))? {
                 Ok(file) => blobs.lock().unwrap_or_else(PoisonError::into_inner).add(file),
                 Err(why) => monitor.event(MonitorEvent::Warning(&format!(
-                    "restic's index file {} cannot be used: {why}; `restic repair index` makes it anew",
+                    "restic's index file {} cannot be used: {why}; run `restic repair index` to rebuild it",
                     id.short()
                 ))),
             }

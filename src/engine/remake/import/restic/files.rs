@@ -65,12 +65,12 @@ impl LockedRestic {
         let instead = match detect_contents(&client, &**client.store())? {
             StoreContents::Foreign(ForeignTool::Restic) => return Ok(Self(client)),
             StoreContents::Foreign(_) => {
-                ": it is another program's; export its snapshots for `lifeboat import tar`"
+                ": it belongs to another program; export its snapshots for `lifeboat import tar`"
             }
             StoreContents::Repository(_)
             | StoreContents::MissingConfig { .. }
             | StoreContents::InterruptedInit { .. } => {
-                ": it is Lifeboat's; `lifeboat copy` copies its snapshots"
+                ": it is a Lifeboat repository; use `lifeboat copy` to copy its snapshots"
             }
             StoreContents::Occupied => ": there is a `config`, but no key in `keys/`",
             StoreContents::Empty => "",
@@ -109,7 +109,7 @@ impl LockedRestic {
             None => ImportError::Password { location },
             Some(id) => {
                 let what =
-                    format!("the password opens no key, and key {} does not match its name", id.short());
+                    format!("no key accepts the password, and key {} does not match its name", id.short());
                 ImportError::Damaged { location, what }
             }
         })

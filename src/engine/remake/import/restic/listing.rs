@@ -73,7 +73,7 @@ impl ResticSnapshots {
 }
 
 fn original(id: ResticId, raw: RawResticSnapshot) -> Result<ResticSnapshot, String> {
-    let time = time(&raw.time).ok_or("its time is not valid")?;
+    let time = time(&raw.time).ok_or("its timestamp is invalid")?;
     let (host, paths) = (raw.hostname.unwrap_or_default(), raw.paths.unwrap_or_default());
     Ok(ResticSnapshot {
         id,

@@ -1,7 +1,7 @@
 //! Imports the snapshots of a restic repository, in formats 1 and 2, with a reader of the documented format.
 //!
-//! A library for it would bring a second set of stores, with their own addresses and credentials. This reader
-//! needs only [`crate::store`], and so reaches whatever Lifeboat does.
+//! A restic library would add a second set of storage backends, with their own addresses and credentials. This reader
+//! needs only [`crate::store`], and so supports every store that Lifeboat does.
 //!
 //! Snapshots are imported oldest first. One thread walks the trees that are new ([`walk`]), others fetch and
 //! verify blobs ahead, and the caller's thread cuts them into chunks and writes the trees ([`build`]). What
@@ -59,7 +59,7 @@ pub struct ResticImporter<'a> {
     /// Read when the first snapshot needs it.
     blobs: Option<BlobIndex<'a>>,
     cache: ImportCache,
-    /// Whether snapshots that were imported before are gone through again, because the target has lost data.
+    /// Whether snapshots that were imported before are processed again, because the target has lost data.
     pub heals: bool,
 }
 
@@ -226,7 +226,7 @@ impl ResticImport<'_> {
         let Self { blobs, cache, session, context, interrupt } = self;
         if !layout.is_exact {
             context.monitor.event(MonitorEvent::Warning(&format!(
-                "restic's snapshot {} does not say where its relative paths began; they lie at the top of \
+                "restic snapshot {} does not record the base of its relative paths; they are placed at the top of \
                  the snapshot, as restic restores them",
                 original.id.short()
             )));
@@ -255,8 +255,8 @@ impl ResticImport<'_> {
     }
 }
 
-/// Adds the directories above restic's `top` one, of which restic has recorded nothing. One that is a source
-/// itself becomes private, because its contents may have been.
+/// Adds the ancestors of the `top` directory, for which restic recorded no metadata. An ancestor that is itself a
+/// source gets private permissions, because its contents may have been private.
 fn add_ancestors(
     top: (ChunkList, ImportTotals),
     layout: &RootLayout,

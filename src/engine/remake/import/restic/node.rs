@@ -115,7 +115,7 @@ impl ResticTreeReader {
         nodes.sort_by(|one, other| one.name().cmp(other.name()));
         for at in (1..nodes.len()).rev() {
             if nodes[at].name() == nodes[at - 1].name() {
-                let why = "its directory has this name twice; the first is kept".into();
+                let why = "duplicate name in its directory; the first entry is kept".into();
                 nodes[at] = ResticNode::Lost { name: nodes[at].name().to_vec(), why, is_damage: false };
             }
         }
@@ -158,13 +158,13 @@ fn entry(name: &[u8], raw: &mut RawResticNode<'_>) -> Result<TreeEntry, &'static
         "socket" => EntryKind::Socket,
         "chardev" => EntryKind::CharDev,
         "dev" => EntryKind::BlockDev,
-        _ => return Err("it is of a kind that Linux does not have"),
+        _ => return Err("its file type does not exist on Linux"),
     };
     let special = [(23, 0o4000), (22, 0o2000), (20, 0o1000)].map(|(bit, own)| (raw.mode >> bit & 1) * own);
     let mode = raw.mode & 0o777 | special.iter().sum::<u32>();
-    let mtime = raw.mtime.map_or(Some(Timestamp::default()), time).ok_or("its time is not valid")?;
+    let mtime = raw.mtime.map_or(Some(Timestamp::default()), time).ok_or("its timestamp is invalid")?;
     let mut entry = TreeEntry::minimal(name, kind, mode, (raw.uid, raw.gid), mtime);
-    // Without --with-atime, restic repeats the other time.
+    // Without --with-atime, restic repeats the mtime.
     entry.atime = raw.atime.filter(|_| raw.atime != raw.mtime).and_then(time);
     let given = |text: &mut Option<String>| text.take().filter(|text| !text.is_empty());
     (entry.user, entry.group, entry.fault) =
@@ -199,7 +199,7 @@ fn pieces(
 ) -> Result<Vec<FileBlob>, String> {
     let content = raw.content.as_deref().unwrap_or_default();
     if content.is_empty() && raw.size > 0 {
-        return Err("restic has its length, but not its contents".into());
+        return Err("restic recorded its size, but not its contents".into());
     }
     let mut pieces = Vec::with_capacity(content.len());
     for id in content {

@@ -15,8 +15,8 @@ use crate::remake::import::restic::files::ResticId;
 use crate::remake::import::restic::node::{FileBlob, ResticNode, ResticTreeReader};
 use crate::repo::tree::TreeEntry;
 
-/// The most bytes of blobs, and steps, that one thread fetches for at a time. Small batches keep all threads busy even
-/// with the few changes of one snapshot, but a remote store needs few large requests.
+/// Maximum blob bytes and steps in one thread's batch. Small batches keep all threads busy even if a snapshot has few
+/// changes, but a remote store needs few large requests.
 const LOCAL_BATCH: (u64, usize) = (1 << 20, 256);
 const REMOTE_BATCH: (u64, usize) = (4 << 20, 4096);
 

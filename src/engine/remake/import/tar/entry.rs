@@ -19,7 +19,7 @@ pub enum ParsedMember {
     Entry(Box<TreeEntry>),
     /// Another name of the member with this path.
     Link(Vec<u8>),
-    /// The label of a volume, which is no file.
+    /// A volume label, which is not a file.
     Label,
 }
 
@@ -43,15 +43,15 @@ pub fn parse_member(member: &TarMember, owners: &OwnerCache) -> Result<ParsedMem
         b'5' | b'D' => EntryKind::Dir,
         b'6' => EntryKind::Fifo,
         b'V' => return Ok(ParsedMember::Label),
-        b'M' => return Err("it is the rest of a file that begins in another volume"),
-        _ => return Err("it is of an unknown kind"),
+        b'M' => return Err("it continues a file from another volume"),
+        _ => return Err("its file type is unknown"),
     };
     let small = |key: &str, field: Range<usize>| {
         let number = records.get(key).map_or_else(|| header.number(field)?.try_into().ok(), decimal);
         number.and_then(|number| u32::try_from(number).ok()).ok_or("its mode, owner or device is not valid")
     };
     let whole = || Some(Timestamp { seconds: header.number(136..148)?, nanos: 0 });
-    let mtime = records.get("mtime").map_or_else(whole, time).ok_or("its time is not valid")?;
+    let mtime = records.get("mtime").map_or_else(whole, time).ok_or("its timestamp is invalid")?;
     let owner = (small("uid", 108..116)?, small("gid", 116..124)?);
     let mut entry = TreeEntry::minimal(b"", kind, small("mode", 100..108)? & 0o7777, owner, mtime);
     let name = |key, field| String::from_utf8(text(key, field).to_vec()).ok().filter(|name| !name.is_empty());

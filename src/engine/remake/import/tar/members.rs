@@ -1,7 +1,7 @@
 //! Reads the members of a tar stream: Version 7, ustar, GNU and pax, with all forms of sparse files.
 //!
-//! The `tar` crate is not used for this: it knows no sparse files in pax archives, splits records at line
-//! feeds that are part of a value, and takes a stream that was cut off between two members for complete.
+//! The `tar` crate is not used: it does not support sparse files in pax archives, splits records at line feeds inside
+//! a value, and treats a stream that is truncated between two members as complete.
 
 use std::io::{self, Read};
 
@@ -11,7 +11,7 @@ use crate::remake::import::tar::header::{BLOCK_BYTES, PaxRecords, TarHeader, dec
 const RECORDS_MAX_BYTES: u64 = 8 << 20;
 /// Maximum data extents in one sparse file.
 const EXTENTS_MAX: usize = 4 << 20;
-/// The records that may stand once for all later members.
+/// The pax records that a global header may set for all later members.
 const GLOBAL: [&str; 5] = ["uid", "gid", "uname", "gname", "mtime"];
 
 pub struct TarMember {
@@ -30,7 +30,7 @@ pub struct TarReader<R> {
     /// Bytes of the current member that are not read yet, and of the padding after them.
     left: u64,
     padding: u64,
-    /// True if something that is no archive follows the archive.
+    /// True if the archive is followed by data that is not an archive.
     pub has_trailer: bool,
 }
 
@@ -39,7 +39,7 @@ fn damage(what: &str) -> io::Error {
 }
 
 fn truncated() -> io::Error {
-    damage("it is cut off")
+    damage("it is truncated")
 }
 
 impl<R: Read> TarReader<R> {
@@ -113,7 +113,7 @@ impl<R: Read> TarReader<R> {
     }
 
     fn member(&mut self, header: TarHeader, records: PaxRecords, size: u64) -> io::Result<TarMember> {
-        let wrong = || damage("the size or map of a file is not valid");
+        let wrong = || damage("the size or sparse map of a file is invalid");
         let number = |key: &str| records.get(key).map(|text| decimal(text).ok_or_else(wrong)).transpose();
         let stored = if (b'1'..=b'6').contains(&header.kind()) { 0 } else { number("size")?.unwrap_or(size) };
         self.begin(stored);

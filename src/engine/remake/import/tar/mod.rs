@@ -111,7 +111,7 @@ impl<R: Read> TarImport<'_, '_, R> {
         if self.members.has_trailer {
             self.lost.add_loss(
                 b"",
-                "what follows the end of the archive is no archive, and is left out".into(),
+                "trailing data after the end of the archive was skipped".into(),
                 false,
             );
         }
@@ -144,7 +144,7 @@ impl<R: Read> TarImport<'_, '_, R> {
                 Err(why) => Err(why),
             };
             if let Err(why) = taken {
-                self.lost.add_loss(&self.tree.shown(&path), format!("left out: {why}"), false);
+                self.lost.add_loss(&self.tree.shown(&path), format!("skipped: {why}"), false);
             }
         }
         Ok(())

@@ -5,7 +5,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use crate::repo::tree::{EntryKind, TreeEntry, TreeError, decode_entry, encode_entry};
 use crate::sys::spill_vec::SpillVec;
 
-/// The number of `/`. That is nobody's child, so in a link it stands for none.
+/// The node number of `/`. The root is never a child, so in a link this value means none.
 pub(crate) const ROOT: usize = 0;
 
 const TAG_BITS: u32 = 24;
@@ -17,7 +17,7 @@ type TextRange = (usize, usize);
 struct TarNode {
     parent: usize,
     name: TextRange,
-    /// Its line in a tree; empty for a directory that is no member itself.
+    /// Its line in a tree; empty for a directory that is not itself a member.
     line: TextRange,
     is_leaf: bool,
     last_child: usize,

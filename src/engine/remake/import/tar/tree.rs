@@ -17,7 +17,7 @@ use crate::sys::error::show_path;
 use crate::sys::path::{absolute, names_in};
 use crate::sys::process;
 
-/// An archive with more topmost members is one source, or the snapshot's record would be too long.
+/// An archive with more top-level members is recorded as one source, to keep the snapshot's record small.
 const SOURCES_MAX: usize = 10_000;
 
 const UNFIT: &str = "its attributes do not fit into a snapshot";
@@ -49,11 +49,11 @@ impl TarTree {
     pub(crate) fn insert(&mut self, path: &[u8], mut entry: TreeEntry) -> Result<(), &'static str> {
         let names: Vec<&[u8]> = names_in(path).collect();
         if names.contains(&&b".."[..]) {
-            return Err("its path has `..`, which could lead out of the archive");
+            return Err("its path contains `..`, which could lead out of the archive");
         }
         let is_name = |name: &&[u8]| name.len() <= limits::NAME_MAX_BYTES && !name.contains(&0);
         if self.top_names.len() + names.len() >= limits::TREE_DEPTH_MAX || !names.iter().all(is_name) {
-            return Err("its path is too deep, or has a name that is too long or has a NUL");
+            return Err("its path is too deep, or has a component that is too long or contains a NUL");
         }
         entry.name =
             names.last().copied().or(self.top_names.last().map(Vec::as_slice)).unwrap_or(b"top").to_vec();
@@ -61,12 +61,12 @@ impl TarTree {
         let mut at = self.top;
         for name in names {
             if !self.nodes.is_directory(at) {
-                return Err("it lies below a link or a file");
+                return Err("its parent is a link or a file, not a directory");
             }
             at = self.nodes.find_or_add(at, name);
         }
         if entry.kind != EntryKind::Dir && (at == self.top || self.nodes.has_children(at)) {
-            return Err("a directory has its name");
+            return Err("a directory with the same name exists");
         }
         self.nodes.set_entry(at, &entry).map_err(|_| UNFIT)?;
         self.members += 1;
@@ -78,12 +78,12 @@ impl TarTree {
         names_in(path).try_fold(self.top, |at, name| self.nodes.find(at, name))
     }
 
-    /// Gives the member `target` the further name `path`.
+    /// Adds `path` as a hard link to the member `target`.
     pub(crate) fn link(&mut self, path: &[u8], target: &[u8]) -> Result<(), &'static str> {
         let found = self.find(target).filter(|at| !self.nodes.is_directory(*at));
         let (at, mut entry) = found
             .and_then(|at| Some((at, self.nodes.entry(at).ok()??)))
-            .ok_or("it is a hard link to something that the archive does not have")?;
+            .ok_or("it is a hard link to a file that is not in the archive")?;
         self.links += 1;
         if entry.hardlink.is_none() {
             entry.hardlink = Some((0, self.links));
@@ -117,7 +117,7 @@ impl TarTree {
         vec![show_path(&absolute(&self.top_names))]
     }
 
-    /// Stores all directories. Those that are no members get the time `time`.
+    /// Stores all directories. Directories that are not archive members get the time `time`.
     pub(crate) fn store(
         &self,
         time: Timestamp,

@@ -1,4 +1,4 @@
-//! Recognises how an archive is compressed by its first bytes, and undoes it.
+//! Detects an archive's compression from its first bytes, and decompresses it.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
@@ -23,7 +23,7 @@ pub(crate) fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn 
     let plain: Box<dyn Read + 'i> = match head.as_slice() {
         [] => return Err(ImportError::Empty { name: name.to_owned() }),
         [0x1f, 0x8b, ..] => Box::new(PaddedGzipReader(Some(GzDecoder::new(input)))),
-        // A frame, or a skippable one as pzstd begins with.
+        // A zstd frame, or a skippable frame, which pzstd writes first.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
             Box::new(foreign_decoder(input).map_err(failed)?)
         }
@@ -41,7 +41,7 @@ pub(crate) fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn 
     }
 }
 
-/// The first block of `input`, and all of it.
+/// The first block of `input`, and a reader for the whole input.
 fn peek<'i>(mut input: Box<dyn Read + 'i>) -> io::Result<(Vec<u8>, impl BufRead + 'i)> {
     let mut head = Vec::new();
     input.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut head)?;

@@ -8,7 +8,7 @@ use crate::repo::keys::certificate::CertificateError;
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
     #[error(
-        "{doing} needs a {need} slot, but {slot} is a {have}'s; give the identity file or passphrase \
+        "{doing} needs a {need} slot, but {slot} is a {have} slot; specify the identity file or passphrase \
          of a {need} slot, for example with --identity FILE"
     )]
     Role { slot: String, have: Role, need: Role, doing: String },
@@ -28,19 +28,19 @@ pub enum KeyError {
     Certificate { slot: String, source: CertificateError },
     /// The slot was written by a later release.
     #[error(
-        "key slot {slot} was made by a newer version of lifeboat (schema {schema}); install a newer lifeboat"
+        "key slot {slot} was created by a newer version of lifeboat (schema {schema}); install a newer lifeboat"
     )]
     Newer { slot: String, schema: u32 },
     #[error("{slot} is older than the newest keys of the repository; use a current key slot or export")]
     Outdated { slot: String },
     #[error(
-        "\"{label}\" cannot be a key slot's label: it has 1 to 64 letters, digits or any of . _ @ + - \
-         and begins with a letter or digit"
+        "\"{label}\" is not a valid key slot label: it must have 1 to 64 letters, digits or any of . _ @ + - \
+         and begin with a letter or digit"
     )]
     Label { label: String },
     #[error(
-        "\"{host}\" cannot be a host's name here: it has letters, digits or any of . _ - \
-         and begins with a letter or digit"
+        "\"{host}\" is not a valid host name: it must consist of letters, digits or any of . _ - \
+         and begin with a letter or digit"
     )]
     HostName { host: String },
 }

@@ -76,7 +76,7 @@ impl Keyring {
         self.contents.identity.is_none()
     }
 
-    /// The slot's contents, with a recipient if it lacks one and can certify it: a restorer's slot can.
+    /// The slot's contents, with a recipient added if it has none. Only a restorer's slot can certify a new recipient.
     pub(crate) fn completed_contents(&self) -> SlotContents {
         let mut contents = self.contents.clone();
         if let Some(root) = self.root.as_ref().filter(|_| self.is_legacy()) {

@@ -25,7 +25,7 @@ pub(crate) fn is_companion(key: &str) -> bool {
         || is_rotated_keys_file(key)
 }
 
-/// The slot that does not work without the object `key`: itself, its certificate, or its `newest` keys.
+/// The slot that depends on the object `key`, which is the slot itself, its certificate, or its `newest` keys.
 pub(crate) fn needed_by<'a>(key: &'a str, newest: &KeyGeneration) -> Option<&'a str> {
     let (slot, _) = key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.')?;
     let is_newest = rotated_keys_key(slot, newest).is_ok_and(|renewal| renewal.as_str() == key);

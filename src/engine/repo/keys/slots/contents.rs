@@ -36,7 +36,7 @@ pub struct SlotContents {
     /// The root key's certificate for the signing key.
     pub certificate: SignedCertificate,
     /// The private key of the certificate's recipient, which opens later generations of `keys`. Legacy slots have none:
-    /// see `early`.
+    /// see `legacy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<IdentityField>,
     /// The dedup secret (64 hexadecimal digits).

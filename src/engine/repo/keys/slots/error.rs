@@ -8,11 +8,11 @@ use crate::store::error::StoreError;
 #[derive(Debug, thiserror::Error)]
 pub enum SlotError {
     #[error(
-        "the repository at {location} is locked: give a passphrase or an identity file, for example with \
+        "the repository at {location} is locked: specify a passphrase or an identity file, for example with \
          --identity FILE"
     )]
     NoIdentity { location: String },
-    #[error("{location} has no key slots: they were deleted; put them back, or use an exported key")]
+    #[error("{location} has no key slots: they were deleted; restore them, or use an exported key")]
     NoSlots { location: String },
     #[error("wrong passphrase: it opens none of the passphrase slots of {location} ({slots} tried)")]
     WrongPassphrase {
@@ -21,7 +21,7 @@ pub enum SlotError {
         slots: usize,
     },
     #[error(
-        "none of the {slots} key slots of {location} takes a passphrase; give an identity file, for example \
+        "none of the {slots} key slots of {location} uses a passphrase; specify an identity file, for example \
          with --identity FILE"
     )]
     NoPassphraseSlot { location: String, slots: usize },
@@ -40,7 +40,7 @@ pub enum SlotError {
     /// A slot failed to open, although it may be meant for one of the given identities.
     #[error("key slot {slot} cannot be opened")]
     Open { slot: String, source: CryptoError },
-    #[error("cannot seal a key slot to {recipient}")]
+    #[error("cannot encrypt a key slot for {recipient}")]
     Seal {
         /// The recipient, without secrets.
         recipient: String,
@@ -51,13 +51,13 @@ pub enum SlotError {
     /// The slot's signing key is unknown.
     #[error(
         "the certificate of key slot {slot} cannot be used ({what}), so its key cannot be identified; add \
-         its owner again with `lifeboat key add`, and close this slot with `lifeboat key remove {slot} \
+         its owner again with `lifeboat key add`, and remove this slot with `lifeboat key remove {slot} \
          --not-stolen`"
     )]
     Certificate { slot: String, what: String },
     #[error(
         "the keys were not rotated, because these key slots are too old to receive new keys: {}; for each, \
-         add a new slot with `lifeboat key add`, and close the old one with `lifeboat key remove SLOT \
+         add a new slot with `lifeboat key add`, and remove the old one with `lifeboat key remove SLOT \
          --not-stolen`",
         slots.join(", ")
     )]
@@ -65,14 +65,14 @@ pub enum SlotError {
     #[error("the keys were rotated by somebody else at the same time; nothing is left to do")]
     ConcurrentRotation,
     #[error(
-        "the last rotation of the keys was deleted from the bucket; bring it back with `lifeboat recover`"
+        "the last key rotation was deleted from the bucket; restore it with `lifeboat recover`"
     )]
     HiddenRotation,
     #[error("the key slots cannot be listed")]
     List { source: Box<StoreError> },
-    #[error("there is no key slot {name} at {location}; `lifeboat key list` shows what there is")]
+    #[error("there is no key slot {name} at {location}; `lifeboat key list` lists the slots")]
     NoSuchSlot { name: String, location: String },
-    #[error("\"{text}\" matches several key slots: {}; give the full name", names.join(", "))]
+    #[error("\"{text}\" matches several key slots: {}; specify the full name", names.join(", "))]
     Ambiguous { text: String, names: Vec<String> },
     #[error(
         "{slot} was not removed: it may be the last restorer slot, and without one nobody could read the \
@@ -80,7 +80,7 @@ pub enum SlotError {
     )]
     LastRestorer { slot: String },
     #[error(
-        "the new key slot {new} is in place, but the old one, {old}, could not be deleted; delete it by hand"
+        "the new key slot {new} was created, but the old one, {old}, could not be deleted; delete it by hand"
     )]
     OldRemains { old: String, new: String, source: Box<StoreError> },
     #[error("the exported key cannot be used: {what}")]

@@ -36,7 +36,7 @@ pub fn export_text(keyring: &Keyring, config: &Config) -> Result<SecretText, Slo
     let mut text = String::with_capacity((8 << 10) + contents.keys.len() * 1024);
     let public = &contents.public;
     let spec =
-        serde_json::to_string(&public.chunker).map_err(|_| unusable("the chunker has no text form"))?;
+        serde_json::to_string(&public.chunker).map_err(|_| unusable("the chunker parameters cannot be serialised"))?;
     text.push_str(concat!(
         "# Lifeboat key export, version 1. KEEP IT SECRET: it opens everything in the repository.\n",
         "# It is an age identity file: age -d -i THIS-FILE OBJECT\n",
@@ -207,21 +207,21 @@ impl ExportParser {
             self.checksum.comment(name, value);
         }
         match name {
-            "repository" => self.id = Some(RepositoryId(hex::decode(value).ok_or("no repository id")?)),
+            "repository" => self.id = Some(RepositoryId(hex::decode(value).ok_or("invalid repository id")?)),
             "fingerprint" => self.fingerprint = Some(value.into()),
-            "chunker" => self.chunker = Some(serde_json::from_str(value).map_err(|_| "no chunker")?),
+            "chunker" => self.chunker = Some(serde_json::from_str(value).map_err(|_| "invalid chunker")?),
             "dedup-secret" => self.dedup = Some(secret_from_hex(value).ok_or("not 64 hexadecimal digits")?),
             "root-seed" => {
                 let seed = secret_from_hex(value).ok_or("not 64 hexadecimal digits")?;
                 self.root = Some(SigningKey::from_seed(seed));
             }
-            "created" => self.created = Some(parse_time(value).ok_or("no time")?),
+            "created" => self.created = Some(parse_time(value).ok_or("invalid time")?),
             _ => {
                 let Some(rest) = name.strip_prefix("generation-") else { return Ok(None) };
-                let (generation, name) = rest.split_once('-').ok_or("no generation")?;
-                let generation = generation.parse().map_err(|_| "no generation")?;
+                let (generation, name) = rest.split_once('-').ok_or("invalid generation")?;
+                let generation = generation.parse().map_err(|_| "invalid generation")?;
                 let name = ["data", "meta", "index"].into_iter().find(|known| *known == name);
-                let name = name.ok_or("an unknown kind of key")?;
+                let name = name.ok_or("unknown key type")?;
                 return Ok(Some(IdentityHeader { generation, name, recipient: value.into() }));
             }
         }
@@ -268,7 +268,7 @@ impl ExportParser {
         // The fingerprint covers the dedup secret and the root key, which have no checksums of their own.
         let fingerprint = self.fingerprint.ok_or_else(|| missing("fingerprint"))?;
         if public.fingerprint().check_pinned(&fingerprint, "the export").is_err() {
-            return Err(unusable("repository, dedup-secret or root-seed does not fit its fingerprint"));
+            return Err(unusable("repository, dedup-secret or root-seed does not match its fingerprint"));
         }
         let created = self.created.unwrap_or_default();
         Ok(KeyExport { public, dedup, root, keys, created })

@@ -40,7 +40,7 @@ pub fn find(
     }
 }
 
-/// Returns the name of the recipient's slot, and true if it had to be made.
+/// Returns the name of the recipient's slot, and true if it had to be created.
 pub fn ensure(
     repository: &Repository,
     recipient: &SlotRecipient,

@@ -228,7 +228,7 @@ impl SlotSearch<'_> {
         let mut contents = SlotContents::decode(&plaintext).map_err(|why| match why {
             SlotDecodeError::Newer(schema) => KeyError::Newer { slot: name.into(), schema },
             SlotDecodeError::Malformed => {
-                KeyError::Malformed { slot: name.into(), what: "its contents are not those of a key slot" }
+                KeyError::Malformed { slot: name.into(), what: "it does not contain a valid key slot" }
             }
         })?;
         if contents.keys.len() < self.config.public.generations.len() {
@@ -276,7 +276,7 @@ fn add_rotated_keys(
         Err(VerifiedReadError::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
     };
     let renewal = RotatedKeys::decode(&plain)
-        .map_err(|_| KeyError::Malformed { slot: name.into(), what: "its newer keys are not valid keys" })?;
+        .map_err(|_| KeyError::Malformed { slot: name.into(), what: "its rotated keys are invalid" })?;
     contents.keys = renewal.keys;
     // `Keyring::from_contents` checks that the private keys match these public keys.
     contents.public.generations.clone_from(&config.public.generations);

@@ -28,7 +28,7 @@ impl SnapshotList {
         self
     }
 
-    /// With `only_newest`, leaves out those that a later snapshot has superseded.
+    /// With `only_newest`, omits the snapshots that a later snapshot has superseded.
     fn missed(&self, only_newest: bool) -> impl Iterator<Item = &SnapshotId> {
         let parents: HashSet<SnapshotId> = if only_newest && !self.missing.is_empty() {
             self.snapshots.iter().filter_map(|one| one.parent).collect()

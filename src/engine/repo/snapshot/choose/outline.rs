@@ -16,7 +16,7 @@ use crate::repo::snapshot::{self, Snapshot, SnapshotError, SnapshotMachine, Stor
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 
-/// From this many snapshots on, a history is long: its listing takes more than one request.
+/// Minimum number of snapshots in a long history, whose listing takes more than one request.
 pub(crate) const LONG_HISTORY_MIN: usize = 1000;
 
 /// The hosts whose snapshots a reader needs.

@@ -22,7 +22,7 @@ use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
-/// Those of one host's `snapshots`, which come oldest first, that `latest` means under some [`SnapshotFilter`].
+/// The snapshots that `latest` can select under some [`SnapshotFilter`]. `snapshots` are one host's, oldest first.
 pub(crate) fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
     let mut newest = HashMap::new();
     for one in snapshots {
@@ -100,7 +100,7 @@ pub(super) struct RecordReader<'a> {
     pub listed: Vec<StoredSnapshot>,
     /// The hosts that were listed, unless all were.
     pub listed_hosts: Option<BTreeSet<String>>,
-    /// Other hosts, of which some records were read all the same.
+    /// Other hosts, for which only some records were read.
     pub outlined: BTreeSet<String>,
 }
 

@@ -46,7 +46,7 @@ fn a_server_that_knows_no_listings_is_told_from_a_store_without_objects() {
     let client = client(patient(&fake));
     fake.fail([Fault::Error(404, "", "")]);
     let error = client.list("keys/").unwrap_err();
-    assert!(error.to_string().contains("does not answer as an S3 server does"), "{error}");
+    assert!(error.to_string().contains("does not respond like an S3 server"), "{error}");
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn listings_that_lead_nowhere_end_with_an_error_that_says_so() {
 fn pages_that_bring_nothing_new_end_a_listing() {
     let mut pages = crate::store::s3::pagination::PaginationGuard::default();
     let ending = (0..2000).find_map(|page| pages.next_page(Some(&page.to_string()), 3).err());
-    assert_eq!(ending, Some("a listing without an end"));
+    assert_eq!(ending, Some("a listing that never ends"));
 }
 
 #[test]
