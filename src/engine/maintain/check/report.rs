@@ -106,7 +106,11 @@ impl CheckFinding {
     }
 
     fn is_accepted(&self, known: &KnownDamage) -> bool {
-        known.has_accepted(&self.acceptance_key(), &self.damaged_parts())
+        if self.parts.is_empty() {
+            known.has_accepted_description(&self.acceptance_key(), &self.what)
+        } else {
+            known.has_accepted(&self.acceptance_key(), &self.parts)
+        }
     }
 }
 

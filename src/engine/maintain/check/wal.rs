@@ -92,7 +92,7 @@ fn check_chain(
     }
     for (gap, is_passed) in gaps.into_iter().filter(|(gap, _)| gap.kind != WalGapKind::Damaged) {
         let what = match (gap.kind, gap.numbers.clone().count()) {
-            // Keep this text stable: accepted losses are matched against it.
+            // The count keeps an acceptance from covering a gap that has grown.
             (WalGapKind::Missing, count) => {
                 format!("the WAL lacks {count} of its segments from here on; no recovery passes them")
             }

@@ -210,6 +210,16 @@ impl KnownDamage {
     pub(crate) fn has_accepted(&self, key: &str, parts: &BTreeSet<String>) -> bool {
         self.accepted.get(key).is_some_and(|known| known.contains(WHOLE) || parts.is_subset(known))
     }
+
+    /// True if a finding without parts has been accepted under `key`. Releases word `description` differently, so only
+    /// its numbers and ids are compared: they state the extent of the damage.
+    pub(crate) fn has_accepted_description(&self, key: &str, description: &str) -> bool {
+        fn numbers(text: &str) -> impl Iterator<Item = &str> {
+            text.split(|c: char| !c.is_alphanumeric()).filter(|word| word.contains(char::is_numeric))
+        }
+        let covers = |accepted: &String| accepted == WHOLE || numbers(accepted).eq(numbers(description));
+        self.accepted.get(key).is_some_and(|known| known.iter().any(covers))
+    }
 }
 
 impl BadPack {
@@ -252,6 +262,19 @@ mod tests {
         let all = recorded.updated(&known(&[1, 2], &["a"]), &known(&[1, 3], &["c"]));
         assert_eq!(all, known(&[1, 3, 4], &["b", "c"]));
     }
+    #[test]
+    fn an_acceptance_outlasts_new_wording_but_not_more_damage() {
+        let stored = "the WAL lacks 2 of its segments from here on; no recovery passes them";
+        let known = KnownDamage {
+            accepted: [("wal-gap wal/1".to_owned(), [stored.to_owned()].into())].into(),
+            ..KnownDamage::default()
+        };
+        assert!(known.has_accepted_description("wal-gap wal/1", "2 WAL segments are missing"));
+        assert!(!known.has_accepted_description("wal-gap wal/1", "3 WAL segments are missing"));
+        assert!(!known.has_accepted_description("wal-gap wal/1", "another server wrote the WAL"));
+        assert!(!known.has_accepted_description("wal-gap wal/2", stored));
+    }
+
     #[test]
     fn what_was_accepted_covers_no_more_than_was_damaged_then() {
         let parts = |all: &[&str]| all.iter().map(|part| (*part).to_owned()).collect::<BTreeSet<String>>();
