@@ -326,7 +326,7 @@ fn a_published_configuration_that_vanished_and_a_snapshot_without_its_root_are_n
     let body = fs::read(&file).unwrap();
     fs::remove_file(&file).unwrap();
     let check = world.run(&["check"]);
-    assert!(check.status == Some(4) && check.stdout.contains("but it is gone"), "{check:?}");
+    assert!(check.status == Some(4) && check.stdout.contains("but it is now missing"), "{check:?}");
     assert!(check.stdout.contains("no file has lost data"), "{check:?}");
     fs::write(&file, body).unwrap();
     assert_eq!(world.run(&["check"]).status, Some(0));

@@ -103,14 +103,14 @@ impl LoadPlanner<'_> {
         };
         let is_whole = self.target.tables.is_empty();
         let title =
-            if is_whole { "create users, and grant them their rights" } else { "grant rights on the tables" };
+            if is_whole { "create users, and grant their privileges" } else { "grant privileges on the tables" };
         actions.extend(grant(LoadTask::Users, title, &actions));
         // One at a time, like the trials.
         for stage in &stages {
             actions.push(PlanAction { after: ids(&actions), ..self.mysql_programs(stage) });
         }
         if is_whole && self.files("programs").next().is_some() {
-            actions.extend(grant(LoadTask::Grants, "grant rights on routines", &actions));
+            actions.extend(grant(LoadTask::Grants, "grant privileges on routines", &actions));
         }
         Ok(actions)
     }

@@ -145,7 +145,7 @@ fn resolve_earliest(time: NaiveDateTime) -> Result<i64, String> {
         .ok_or_else(|| format!("{time} does not exist in this time zone: the clocks are set forward at that time"))
 }
 
-/// Like `local`, but rejects an ambiguous `time`.
+/// Like `resolve_earliest`, but rejects an ambiguous `time`.
 fn resolve_unique(time: NaiveDateTime) -> Result<i64, String> {
     match instants_in(&Local, time)[..] {
         [first, second] => Err(format!(

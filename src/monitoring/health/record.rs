@@ -1,7 +1,7 @@
 //! Records of runs: one small file for each kind of run and its subject, in the state directory.
 //!
 //! After every attempt, a command puts its metrics in `Activity::figures`, then writes its record through
-//! `notifying::ended`. Read one record with `TaskHistoryStore::load("drill", "home")`, or all with `TaskHistoryStore::list`. The last
+//! `operations::notify::finish`. Read one record with `TaskHistoryStore::load("drill", "home")`, or all with `TaskHistoryStore::list`. The last
 //! success and its metrics survive later failures. Daily summaries are kept for a year.
 
 mod legacy;

@@ -81,8 +81,8 @@ pub fn test(
     context: &Context,
 ) -> Result<KitTestReport, Failure> {
     let archive = archive.or_else(|| Some(KitRecord::read(context)?.archive)).ok_or_else(|| {
-        Failure::usage("this machine has made no kit")
-            .hint("`lifeboat kit create` makes one, or name an archive")
+        Failure::usage("no kit has been created on this machine")
+            .hint("create one with `lifeboat kit create`, or specify an archive")
     })?;
     if archive.is_dir() {
         let manifest = manifest(&archive, context)?;
@@ -142,7 +142,7 @@ fn in_sandbox(
         note.record_success(document.slot.as_deref(), lacks_files && !document.problems.is_empty(), context);
         if note.is_outdated(context) {
             let text =
-                format!("bring back the latest configuration; renew it: {}", note.renewal_command(context));
+                format!("restore the latest configuration; renew it: {}", note.renewal_command(context));
             document.cannot.push(KitLimitation { kind: "configuration".into(), text });
         }
     }
@@ -200,7 +200,7 @@ fn run_kit_test(
     Ok(document)
 }
 
-/// Adds the jobs that the kit does not bring back, and what else it cannot do.
+/// Adds the jobs that the kit does not restore, and what else it cannot do.
 fn add_gaps(
     document: &mut KitTestReport,
     kit: &KitManifest,

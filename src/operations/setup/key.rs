@@ -59,7 +59,7 @@ pub(crate) fn missing_steps(new: &[&String], context: &Context) -> Result<Vec<Se
     }
     let step = |(key, names): (LocalKeyFile, Vec<String>)| {
         let action = match key {
-            LocalKeyFile::Identity(_) => "create a new key with all rights for",
+            LocalKeyFile::Identity(_) => "create a new key with full permissions for",
             LocalKeyFile::Passphrase(_) => "save the passphrase of",
         };
         let what = format!("{action} {} in {}", names.join(", "), escape::path(key.path()));

@@ -67,7 +67,7 @@ pub enum PlanError {
     #[error(
         "{} that the plan reads {} in cold storage and cannot be read yet, {} of them already requested; \
          nothing was done",
-        counted(counts.packs, "pack", "packs"), if counts.packs == 1 { "lies" } else { "lie" }, counts.warming
+        counted(counts.packs, "pack", "packs"), if counts.packs == 1 { "is" } else { "are" }, counts.warming
     )]
     Cold { counts: ColdCounts },
     #[error("the plan reads packs in a deep archive class, which cannot be warmed up at the speed {speed}")]

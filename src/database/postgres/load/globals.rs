@@ -85,7 +85,7 @@ impl LoadPlanner<'_> {
         let file =
             self.files("globals").next().filter(|_| !self.target.is_drill() && !self.is_selection())?;
         let command = self.with_input(file, self.server_script(&[COMPARE_ROLES], &[ROLE_KEPT_WARNING]));
-        let title = "give existing roles the rights and settings of the dump";
+        let title = "compare existing roles with the dump";
         Some(self.action(LoadTask::CompareRoles, title.into(), &[LoadTask::Roles], vec![command]))
     }
 }

@@ -95,7 +95,7 @@ fn check_previously_seen(history_dir: &Path, published: &BTreeSet<&str>, finding
         findings.damage(
             "record-missing",
             key.as_str(),
-            "this machine saw the record earlier, but it is gone",
+            "this machine saw the record earlier, but it is now missing",
             Remedy::accept(key),
         );
     }

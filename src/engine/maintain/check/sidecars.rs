@@ -133,23 +133,23 @@ fn report(
     let name = key.as_str();
     match condition {
         SidecarState::Repairable(_) if is_stored => {
-            findings.repairable("mendable", name, "it is damaged; its parity or spare is used");
+            findings.repairable("mendable", name, "it is damaged; its parity or redundant copy is used instead");
         }
         // A record is of no use without its data.
         SidecarState::Repairable(_) if findings.has_lost_snapshot(key.split().1) => {}
         SidecarState::Repairable(_) => {
-            findings.repairable("mendable", name, "it is missing; its spare is used")
+            findings.repairable("mendable", name, "it is missing; its redundant copy is used instead")
         }
         SidecarState::SidecarDamaged(_) => {
-            let what = "this parity or spare is damaged; the object itself is intact";
+            let what = "this parity or redundant copy is damaged; the object itself is intact";
             findings.repairable("parity-damaged", &format!("{}{key}", sidecar::PREFIX), what);
         }
         SidecarState::Mismatch if is_suspect && !findings.mentions(name) => {
-            let what = "it differs from its parity; only a restorer's key can mend it";
+            let what = "it differs from its parity; only a restorer's key can repair it";
             findings.damage("parity-differs", name, what, Remedy::Repair);
         }
         SidecarState::Lost if key.kind().properties().is_bulk && !findings.mentions(name) => {
-            findings.damage("parity-exceeded", name, "it is damaged, and cannot be mended", Remedy::ReadData);
+            findings.damage("parity-exceeded", name, "it is damaged, and cannot be repaired", Remedy::ReadData);
         }
         _ => {}
     }

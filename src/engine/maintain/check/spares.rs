@@ -27,17 +27,17 @@ pub(crate) fn check_spares(
             PairState::Intact | PairState::Leftover => {}
             PairState::Repairable(SparePairState::NoSpare(_)) => without_copy += 1,
             PairState::Repairable(SparePairState::SpareDamaged(_)) => {
-                let what = "this spare copy is damaged; the object itself is intact";
+                let what = "this redundant copy is damaged; the object itself is intact";
                 findings.repairable(code, spare_key(&key)?.as_str(), what);
             }
             PairState::Repairable(SparePairState::Missing(_)) => {
-                findings.repairable(code, name, "it is missing; its spare copy is used");
+                findings.repairable(code, name, "it is missing; its redundant copy is used instead");
             }
             PairState::Repairable(_) => {
-                findings.repairable(code, name, "it is damaged; its spare copy is used");
+                findings.repairable(code, name, "it is damaged; its redundant copy is used instead");
             }
             PairState::SlotGone(slot) => {
-                let what = "this key slot was deleted or lost, and opens nothing; its spare copy is left";
+                let what = "this key slot was deleted or lost, and opens nothing; its redundant copy remains";
                 findings.damage("slot-removed", name, what, Remedy::RestoreSlot { slot });
             }
             PairState::Lost(loss) => {

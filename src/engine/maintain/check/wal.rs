@@ -87,16 +87,16 @@ fn check_chain(
     let object = |name: &str| folder_of(log.system, name) + name;
 
     for name in &log.conflicts {
-        let what = "two servers have stored different contents under this name; no recovery passes it";
+        let what = "two servers have stored different contents under this name; recovery cannot continue past it";
         findings.damage("wal-conflict", object(name), what, Remedy::accept(object(name)));
     }
     for (gap, is_passed) in gaps.into_iter().filter(|(gap, _)| gap.kind != WalGapKind::Damaged) {
         let what = match (gap.kind, gap.numbers.clone().count()) {
             // The count keeps an acceptance from covering a gap that has grown.
             (WalGapKind::Missing, count) => {
-                format!("the WAL lacks {count} of its segments from here on; no recovery passes them")
+                format!("the WAL lacks {count} of its segments from here on; recovery cannot continue past them")
             }
-            _ => format!("the WAL {}; no recovery passes that", gap.describe()),
+            _ => format!("the WAL {}; recovery cannot continue past that", gap.describe()),
         };
         if !gap.is_settled(context.now) {
             findings.warning("wal-gap", object(&gap.name), what, "the segments may still be uploading; check again later");

@@ -18,7 +18,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(2 * 86_400);
 const ACTIVE: Duration = Duration::from_secs(14 * 86_400);
 
 const REPLACED: &str =
-    "the last snapshot of another machine with this name; if that machine is gone, forget it by its id";
+    "the last snapshot of another machine with this name; if that machine no longer exists, forget the snapshot by its id";
 const IN_GRACE_PERIOD: &str =
     "kept for two days: it may be the last snapshot of another machine with this name";
 const CLONE: &str = "it may be from an indistinguishable clone of this machine; forget it by its id";

@@ -78,7 +78,7 @@ impl SidecarRepairReport {
             if let Some(name) = pack_name(key.as_str()) {
                 known.packs.entry(name).or_default();
             } else if key.kind() == ObjectKind::Log {
-                known.log.entry(key.to_string()).or_insert_with(|| "it cannot be mended".into());
+                known.log.entry(key.to_string()).or_insert_with(|| "it cannot be repaired".into());
             }
         }
     }
@@ -212,5 +212,5 @@ fn write_sidecar(inspector: &SidecarInspector<'_>, key: &ObjectKey, object: &[u8
 
 fn read_back_error(inspector: &SidecarInspector<'_>, key: &ObjectKey) -> StoreError {
     let source = std::io::Error::other("the data read back from the store differs from what was written");
-    StoreError::Io { location: inspector.client().location(), key: key.to_string(), action: "mend", source }
+    StoreError::Io { location: inspector.client().location(), key: key.to_string(), action: "repair", source }
 }

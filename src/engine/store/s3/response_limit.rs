@@ -1,7 +1,7 @@
 //! Limits the size of responses.
 //!
 //! The SDK buffers every response except object bodies before parsing it, including errors, so a server that
-//! never stops sending would exhaust memory. Object bodies have their own limits (see `watch`).
+//! never stops sending would exhaust memory. Object bodies have their own limits (see `transfer`).
 
 use aws_sdk_s3::config::interceptors::{
     BeforeDeserializationInterceptorContextMut, BeforeTransmitInterceptorContextRef,

@@ -75,7 +75,7 @@ impl TargetDir {
             capabilities::sync_file(&file)
         };
         copy().map_err(|error: io::Error| {
-            let error = io::Error::new(error.kind(), format!("{error}; its old contents are gone"));
+            let error = io::Error::new(error.kind(), format!("{error}; its old contents are lost"));
             self.handle().error("overwrite the mounted file", name, error)
         })?;
         self.unlink(temp_name)?;

@@ -38,7 +38,7 @@ pub(super) fn inspect(
         ));
     }
     for file in files_mentioning(runner, &inspection.root, &["/etc"], &likeness.old_names)? {
-        context.operator.note(&format!("{file} still refers to a disk or a network card of the old machine"));
+        context.operator.note(&format!("{file} still refers to a disk or a network interface of the old machine"));
     }
     let hardware_specific = files_mentioning(
         runner,
@@ -47,7 +47,7 @@ pub(super) fn inspect(
         &likeness.old_cards,
     )?;
     flaws.extend(hardware_specific.iter().map(|file| {
-        format!("{file} refers to the driver or slot of an old network card, and may not match the new one")
+        format!("{file} refers to the driver or slot of an old network interface, and may not match the new one")
     }));
     Ok(flaws)
 }

@@ -49,7 +49,7 @@ impl CheckReport {
             new.damage(
                 "parity-exceeded",
                 key.as_str(),
-                "it is damaged, and cannot be mended",
+                "it is damaged, and cannot be repaired",
                 Remedy::ReadData,
             );
         }
